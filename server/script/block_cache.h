@@ -36,6 +36,7 @@ class BlockCache {
         void* const block = first;
         if (block == nullptr) return nullptr;
         first = load<void*>(block);
+        __builtin_prefetch(first, 1);  // the collector may have freed it long ago
         cached_bytes_ -= rounded(bytes);
         return block;
     }
@@ -44,7 +45,7 @@ class BlockCache {
     [[nodiscard]] void* resize(void* old, std::size_t old_bytes, std::size_t bytes) noexcept {
         if (old != nullptr && rounded(old_bytes) == rounded(bytes)) return old;
         void* const block = old_bytes <= kMaxBlockBytes ? reuse(bytes) : nullptr;
-        if (block == nullptr) return std::realloc(old, rounded(bytes));
+        if (block == nullptr) return old == nullptr ? std::malloc(rounded(bytes)) : std::realloc(old, rounded(bytes));
         if (old != nullptr) {
             std::memcpy(block, old, old_bytes < bytes ? old_bytes : bytes);
             release(old, old_bytes);

@@ -16,11 +16,13 @@ namespace {
 
 class ReplyCursor {
   public:
-    ReplyCursor(lua_State* lua, Bytes left) : lua_(lua), at_(left.data()), end_(left.data() + left.size()) {}
+    ReplyCursor(lua_State* lua, Bytes left)
+        : lua_(lua), vm_(Vm::of(lua)), at_(left.data()), end_(left.data() + left.size()) {}
 
     void push() {
-        luaL_checkstack(lua_, 8, "reply is nested too deeply");
         const char type = *at_++;
+        // The caller has space for a number or a string.
+        if (type != ':' && type != '$') luaL_checkstack(lua_, 8, "reply is nested too deeply");
         switch (type) {
             case ':': return lua_pushnumber(lua_, static_cast<double>(number()));
             case '$': return bulk();
@@ -68,7 +70,7 @@ class ReplyCursor {
     void bulk() {
         const std::int64_t size = number();
         if (size < 0) return lua_pushboolean(lua_, 0);
-        push_bytes(lua_, counted(size));
+        vm_.push_string(lua_, counted(size));
     }
 
     void field(const char* name, Bytes text) {
@@ -139,6 +141,7 @@ class ReplyCursor {
     }
 
     lua_State* lua_;
+    Vm& vm_;
     const char* at_;
     const char* end_;
 };

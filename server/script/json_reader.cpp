@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/script/json_reader.h"
 
-#include <cstdlib>
-
 #include "protocol/base/bytes.h"
+#include "server/script/number_text.h"
 
 namespace keel::script {
 
@@ -53,48 +52,58 @@ bool JsonReader::unusual_number() const {
 }
 
 void JsonReader::next_number() {
-    const char* const start = text_.data() + at_;
-    char* end = nullptr;
     const bool refused = !loose_numbers_ && unusual_number();
-    token_.number = refused ? 0 : std::strtod(start, &end);
-    if (refused || end == start) {
+    const std::size_t size = refused ? 0 : read_number(text_.substr(at_), token_.number);
+    if (size == 0) {
         token_.kind = Kind::error;
         token_.error = "invalid number";
         return;
     }
     token_.kind = Kind::number;
-    at_ += static_cast<std::size_t>(end - start);
+    at_ += size;
 }
 
 void JsonReader::next_string() {
-    string_.clear();
-    for (++at_; at(at_) != '"';) {
-        if (at(at_) == '\0') {
-            token_ = Token{.kind = Kind::error, .at = at_, .error = "unexpected end of string"};
-            return;
-        }
-        if (at(at_) != '\\') {
-            string_ += text_[at_++];
-        } else if (!escape()) {
-            return;
-        }
-    }
+    const char* const start = text_.data() + at_ + 1;
+    const char* end = start;
+    while (*end != '"' && *end != '\\' && *end != '\0') ++end;
+    string_ = {start, end};
+    at_ += 1 + string_.size();
+    if (*end != '"' && !unescape_rest()) return;
     ++at_;
     vm_.step(lua_, string_.size() / 8);
     token_.kind = Kind::string;
 }
 
+// Continues string_ up to the closing quote.
+bool JsonReader::unescape_rest() {
+    unescaped_ = string_;
+    while (at(at_) != '"') {
+        if (at(at_) == '\0') {
+            token_ = Token{.kind = Kind::error, .at = at_, .error = "unexpected end of string"};
+            return false;
+        }
+        if (at(at_) != '\\') {
+            unescaped_ += text_[at_++];
+        } else if (!escape()) {
+            return false;
+        }
+    }
+    string_ = unescaped_;
+    return true;
+}
+
 bool JsonReader::escape() {
     const char* error = nullptr;
     switch (at(at_ + 1)) {
-        case '"': string_ += '"'; break;
-        case '\\': string_ += '\\'; break;
-        case '/': string_ += '/'; break;
-        case 'b': string_ += '\b'; break;
-        case 'f': string_ += '\f'; break;
-        case 'n': string_ += '\n'; break;
-        case 'r': string_ += '\r'; break;
-        case 't': string_ += '\t'; break;
+        case '"': unescaped_ += '"'; break;
+        case '\\': unescaped_ += '\\'; break;
+        case '/': unescaped_ += '/'; break;
+        case 'b': unescaped_ += '\b'; break;
+        case 'f': unescaped_ += '\f'; break;
+        case 'n': unescaped_ += '\n'; break;
+        case 'r': unescaped_ += '\r'; break;
+        case 't': unescaped_ += '\t'; break;
         case 'u':
             if (unicode_escape()) return true;
             error = "invalid unicode escape code";
@@ -145,7 +154,7 @@ bool JsonReader::unicode_escape() {
 }
 
 void JsonReader::append_utf8(unsigned code) {
-    const auto put = [this](unsigned byte) { string_ += static_cast<char>(byte); };
+    const auto put = [this](unsigned byte) { unescaped_ += static_cast<char>(byte); };
     const auto tail = [&](unsigned shift) { put(0x80U | (code >> shift & 0x3FU)); };
     if (code < 0x80) return put(code);
     if (code < 0x800) {
@@ -173,7 +182,7 @@ void JsonReader::fail(const char* expected) const {
 
 void JsonReader::descend() {
     ++depth_;
-    if (depth_ <= most_depth_ && lua_checkstack(lua_, 4) != 0) return;
+    if (depth_ <= most_depth_ && lua_checkstack(lua_, 5) != 0) return;
     luaL_error(lua_, "Found too many nested data structures (%d) at character %d", depth_, static_cast<int>(at_));
 }
 
@@ -181,7 +190,7 @@ void JsonReader::descend() {
 void JsonReader::value() {
     vm_.step(lua_, 5);
     switch (token_.kind) {
-        case Kind::string: return push_bytes(lua_, string_);
+        case Kind::string: return vm_.push_string(lua_, string_);
         case Kind::number: return lua_pushnumber(lua_, token_.number);
         case Kind::boolean: return lua_pushboolean(lua_, token_.truth ? 1 : 0);
         case Kind::object_begin: return object();
@@ -193,18 +202,22 @@ void JsonReader::value() {
 
 void JsonReader::object() {
     descend();
-    lua_newtable(lua_);
     next();
-    for (bool more = token_.kind != Kind::object_end; more;) {
+    bool more = token_.kind != Kind::object_end;
+    if (!more) lua_newtable(lua_);
+    for (bool is_first = true; more; is_first = false) {
         if (token_.kind != Kind::string) fail("object key string");
-        push_bytes(lua_, string_);
+        vm_.push_string(lua_, string_);
         next();
         if (token_.kind != Kind::colon) fail("colon");
         next();
         value();
-        lua_rawset(lua_, -3);
         next();
         more = token_.kind != Kind::object_end;
+        if (is_first)
+            start_table(lua_, more);
+        else
+            lua_rawset(lua_, -3);
         if (!more) break;
         if (token_.kind != Kind::comma) fail("comma or object end");
         next();

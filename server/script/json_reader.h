@@ -55,6 +55,7 @@ class JsonReader {
 
     void next();
     void next_string();
+    bool unescape_rest();
     void next_number();
     [[nodiscard]] bool unusual_number() const;
     bool escape();
@@ -78,7 +79,8 @@ class JsonReader {
     bool loose_numbers_;
     int array_metatable_;
     Token token_;
-    std::string string_;  // of the last string token
+    Bytes string_;  // of the last string token: a part of the text, or unescaped_
+    std::string unescaped_;
 };
 
 // The options of every cjson are at their defaults again.

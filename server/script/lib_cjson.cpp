@@ -9,7 +9,10 @@
 //   3. JSON's null is the light userdata NULL, cjson.null.
 //
 // Not here: the reader (json_reader.h).
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <array>
 #include <climits>
 #include <cmath>
 #include <cstdint>
@@ -17,8 +20,8 @@
 #include <string>
 #include <utility>
 
-#include "protocol/base/number.h"
 #include "server/script/json_reader.h"
+#include "server/script/number_text.h"
 #include "server/script/sandbox.h"
 #include "server/script/vm.h"
 
@@ -65,15 +68,37 @@ void push_array_metatable(lua_State* lua) {
 
 // ---- Writing ----
 
+// Unlike a std::string, it appends short pieces without a call.
+class JsonText {
+  public:
+    void operator+=(char c) { bytes_.push_back(c); }
+    void operator+=(Bytes piece) {
+        const std::size_t offset = bytes_.size();
+        bytes_.resize(offset + piece.size());
+        copy_short(bytes_.data() + offset, piece);
+    }
+    [[nodiscard]] Bytes text() const { return {bytes_.data(), bytes_.size()}; }
+
+  private:
+    fmt::basic_memory_buffer<char, 1024> bytes_;
+};
+
+constexpr auto kIsEscaped = [] {
+    std::array<bool, 256> is_escaped{};
+    for (unsigned c = 0; c < is_escaped.size(); ++c)
+        is_escaped[c] = c < 0x20 || c == '"' || c == '/' || c == '\\' || c == 0x7F;
+    return is_escaped;
+}();
+
 class Writer {
   public:
     Writer(lua_State* lua, const Options& options) : lua_(lua), vm_(Vm::of(lua)), options_(options) {}
 
-    [[nodiscard]] const std::string& text() const { return out_; }
+    [[nodiscard]] Bytes text() const { return out_.text(); }
 
     // The value at the top of the stack, which stays.
     void value(int depth) {
-        if (out_.size() > kMostJsonBytes) luaL_error(lua_, "Cannot serialise: the text would be too large");
+        if (text().size() > kMostJsonBytes) luaL_error(lua_, "Cannot serialise: the text would be too large");
         vm_.step(lua_, 5);
         switch (lua_type(lua_, -1)) {
             case LUA_TSTRING: return string(bytes_at(lua_, -1));
@@ -99,8 +124,8 @@ class Writer {
         vm_.step(lua_, text.size() / 8);
         out_ += '"';
         while (!text.empty()) {
-            const auto plain =
-                static_cast<std::size_t>(std::find_if(text.begin(), text.end(), is_escaped) - text.begin());
+            std::size_t plain = 0;
+            while (plain < text.size() && !kIsEscaped[static_cast<unsigned char>(text[plain])]) ++plain;
             out_ += text.substr(0, plain);
             text.remove_prefix(plain);
             if (text.empty()) break;
@@ -108,10 +133,6 @@ class Writer {
             text.remove_prefix(1);
         }
         out_ += '"';
-    }
-    static bool is_escaped(char c) {
-        const auto byte = static_cast<unsigned char>(c);
-        return byte < 0x20 || c == '"' || c == '/' || c == '\\' || c == 0x7F;
     }
     void escape(char c) {
         switch (c) {
@@ -144,17 +165,8 @@ class Writer {
                 return;
             }
         }
-        char text[40];
-        // "%g" prints an integer in full if it has no more digits than the precision.
-        if (value != 0 && std::abs(value) < 1e14 && value == std::trunc(value)) {
-            const std::size_t size = write_integer(text, static_cast<std::int64_t>(value));
-            if (size <= static_cast<std::size_t>(options_.precision)) {
-                out_.append(text, size);
-                return;
-            }
-        }
-        const int size = std::snprintf(text, sizeof text, "%.*g", options_.precision, value);
-        out_.append(text, static_cast<std::size_t>(size));
+        NumberBuffer buffer;
+        out_ += format_number(buffer, value, options_.precision);
     }
 
     // The length of the table as an array; -1: it is an object.
@@ -237,7 +249,7 @@ class Writer {
     lua_State* lua_;
     Vm& vm_;
     const Options& options_;
-    std::string out_;
+    JsonText out_;
 };
 
 int encode(lua_State* lua) {
@@ -337,7 +349,7 @@ void open_cjson(lua_State* lua) {
         {"encode_sparse_array", encode_sparse_array},
         {"encode_max_depth", integer_setting<&Options::encode_max_depth, INT_MAX>},
         {"decode_max_depth", integer_setting<&Options::decode_max_depth, INT_MAX>},
-        {"encode_number_precision", integer_setting<&Options::precision, 14>},
+        {"encode_number_precision", integer_setting<&Options::precision, kLuaPrecision>},
         {"encode_keep_buffer", switch_setting<&Options::keep_buffer, false>},
         {"encode_invalid_numbers", switch_setting<&Options::encode_invalid, true>},
         {"decode_invalid_numbers", switch_setting<&Options::decode_invalid, false>},

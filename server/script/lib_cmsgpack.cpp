@@ -190,7 +190,7 @@ class Unpacker {
         if (depth > kMostDepth) luaL_error(lua_, "too many nested data structures in input.");
         luaL_checkstack(lua_, 3, "too many return values at once; use unpack_one or unpack_limit instead.");
         vm_.step(lua_, 5);
-        const auto tag = static_cast<unsigned>(big(1));
+        const unsigned tag = static_cast<std::uint8_t>(take(1).front());
         if (tag <= 0x7F) return lua_pushnumber(lua_, tag);
         if (tag >= 0xE0) return lua_pushnumber(lua_, static_cast<std::int8_t>(tag));
         if (tag <= 0x8F) return map(tag & 0x0FU, depth);
@@ -236,7 +236,8 @@ class Unpacker {
         for (const char byte : take(bytes)) value = value << 8U | static_cast<std::uint8_t>(byte);
         return value;
     }
-    void string(std::uint64_t size) { push_bytes(lua_, take(size)); }
+    void string(std::uint64_t size) { vm_.push_string(lua_, take(size)); }
+    [[nodiscard]] bool is_short_string_next() const { return !left_.empty() && (left_.front() & 0xE0) == 0xA0; }
     void list(std::uint64_t count, int depth) {
         lua_newtable(lua_);
         for (std::uint64_t i = 1; i <= count; ++i) {
@@ -245,8 +246,12 @@ class Unpacker {
         }
     }
     void map(std::uint64_t count, int depth) {
-        lua_newtable(lua_);
-        for (std::uint64_t i = 0; i < count; ++i) {
+        if (count == 0) return lua_newtable(lua_);
+        const bool starts_with_string = is_short_string_next();
+        value(depth + 1);
+        value(depth + 1);
+        start_table(lua_, count > 1 && starts_with_string && !lua_isnil(lua_, -1) && is_short_string_next());
+        for (std::uint64_t i = 1; i < count; ++i) {
             value(depth + 1);
             value(depth + 1);
             lua_rawset(lua_, -3);  // raises an error for a key that cannot be one

@@ -27,4 +27,13 @@ inline Bytes check_bytes(lua_State* lua, int index) {
 }
 inline void push_bytes(lua_State* lua, Bytes bytes) { lua_pushlstring(lua, bytes.data(), bytes.size()); }
 
+// Replaces the key and the value at the top of the stack with a table that holds them. Lua grows a table through every
+// power of two. Starting at two string keys skips those steps, and still gives the layout that they would give; a larger
+// start would change the order of pairs() and cjson.encode().
+inline void start_table(lua_State* lua, bool has_two_string_keys) {
+    lua_createtable(lua, 0, has_two_string_keys ? 2 : 0);
+    lua_insert(lua, -3);
+    lua_rawset(lua, -3);
+}
+
 }  // namespace keel::script

@@ -40,6 +40,7 @@ char runner_key;
 
 constexpr std::int64_t kLoadMs = 500;
 constexpr std::uint64_t kServeEveryNs = 500'000;
+constexpr std::size_t kMinReplySpace = 1024;
 constexpr std::size_t kKeptFlat = 256 * 1024;  // longer replies are not kept room for
 
 constexpr ErrorText kNoArguments{"ERR Please specify at least one argument for this redis lib call"};
@@ -71,10 +72,11 @@ void end_with(lua_State* lua, Bytes error) {
 }
 
 void push_list(lua_State* lua, std::span<const Bytes> words) {
+    Vm& vm = Vm::of(lua);
     lua_createtable(lua, static_cast<int>(words.size()), 0);
     int i = 0;
     for (const Bytes word : words) {
-        push_bytes(lua, word);
+        vm.push_string(lua, word);
         lua_rawseti(lua, -2, ++i);
     }
 }
@@ -297,14 +299,18 @@ Runner::Called Runner::call(lua_State* lua) {
     if (const Status status = check(call); !status) return refuse(lua, call, status.error()), Called::failed;
     state_.has_written = state_.has_written || call.command->is(Flag::write);
     const std::uint64_t errors_before = session_.reply.errors_written();
+    // Short replies accumulate in one chunk, which saves an allocation for each.
+    static_cast<void>(session_.output.reserve(kMinReplySpace));
+    const std::size_t earlier_bytes = session_.output.bytes();
     deps_.executor.run_from_script(session_, call);
-    const Bytes encoded = output();
+    const Bytes encoded = output().substr(earlier_bytes);
     lua_settop(lua, 0);  // the words may have left no room for a reply
     if (encoded.empty())
         lua_pushnil(lua);
     else
         push_reply(lua, encoded);
-    session_.output.clear();
+    if (session_.output.room() < kMinReplySpace || session_.output.memory_bytes() > OutputBuffer::kFirstChunk)
+        session_.output.clear();
     if (flat_.capacity() > kKeptFlat) [[unlikely]]
         clear_and_free(flat_);
     const bool done = session_.reply.errors_written() == errors_before;
@@ -312,7 +318,7 @@ Runner::Called Runner::call(lua_State* lua) {
     return done ? Called::done : Called::failed;
 }
 
-// What the command answered, in one piece.
+// The pending replies, in one piece.
 Bytes Runner::output() {
     std::array<iovec, 2> pieces;
     const std::size_t count = session_.output.gather(pieces.data(), pieces.size());

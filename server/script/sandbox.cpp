@@ -7,6 +7,8 @@
 #include <cstring>
 #include <string>
 
+#include "protocol/base/number.h"
+#include "server/script/number_text.h"
 #include "server/script/pattern.h"
 #include "server/script/vm.h"
 
@@ -233,6 +235,24 @@ int safe_collectgarbage(lua_State* lua) {
     return 1;
 }
 
+// Fast paths in front of the library's functions, which are the upvalue.
+int fast_tonumber(lua_State* lua) {
+    if (lua_gettop(lua) == 1 && lua_type(lua, 1) == LUA_TSTRING) {
+        if (const std::optional<double> number = parse_double(bytes_at(lua, 1))) {
+            lua_pushnumber(lua, *number);
+            return 1;
+        }
+    }
+    return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
+
+int fast_tostring(lua_State* lua) {
+    if (lua_type(lua, 1) != LUA_TNUMBER) return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+    NumberBuffer buffer;
+    push_bytes(lua, format_number(buffer, lua_tonumber(lua, 1), kLuaPrecision));
+    return 1;
+}
+
 // ---- string, table ----
 
 // Calls the library's own function, which is the upvalue. It counts no steps: the clock tells whether they were many.
@@ -372,6 +392,8 @@ void keep_basic(lua_State* lua, bool unsafe_functions) {
         lua_getfield(lua, LUA_GLOBALSINDEX, name);
         lua_setfield(lua, -2, name);
     }
+    wrap(lua, "tonumber", fast_tonumber);
+    wrap(lua, "tostring", fast_tostring);
     if (unsafe_functions) {
         for (const char* name : {"getfenv", "setfenv"}) {
             lua_getfield(lua, LUA_GLOBALSINDEX, name);

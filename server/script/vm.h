@@ -29,6 +29,7 @@
 
 #include "server/script/block_cache.h"
 #include "server/script/lua.h"
+#include "server/script/string_cache.h"
 
 namespace keel::script {
 
@@ -63,6 +64,8 @@ class Vm {
     void push_name(lua_State* lua, Name name) const {
         lua_rawgeti(lua, LUA_REGISTRYINDEX, names_[static_cast<std::size_t>(name)]);
     }
+    // For a string that is likely to recur. Needs three free stack slots.
+    void push_string(lua_State* lua, Bytes text) { strings_.push(lua, text); }
     // Other globals than the real ones, a table at the top of the stack that is taken, until they are given back.
     void replace_globals();
     void restore_globals();
@@ -119,6 +122,7 @@ class Vm {
     bool killing_ = false;
 
     BlockCache blocks_;
+    StringCache strings_;
 };
 
 // Puts the compiled chunk on the stack and returns 0, or why it cannot be compiled. Inside protect().

@@ -26,6 +26,30 @@ def sha(script):
     return hashlib.sha1(script.encode()).hexdigest()
 
 
+def test_each_call_gets_its_own_reply_after_replies_of_any_size(c):
+    assert c("EVAL", """
+        for _, size in ipairs({0, 1, 300, 900, 1100, 3000, 4000, 4100, 20000, 70000}) do
+            for round = 1, 12 do
+                local value = string.rep(string.char(64 + round), size)
+                if redis.call('SET', KEYS[1], value).ok ~= 'OK' or redis.call('GET', KEYS[1]) ~= value then return size end
+                if not redis.pcall('LLEN', KEYS[1]).err or redis.call('KEYS', KEYS[1])[1] ~= KEYS[1] then return size end
+            end
+        end
+        return 'same'""", 1, "key") == b"same"
+
+
+def test_tonumber_and_tostring_agree_with_the_interpreter(c):
+    texts = ["7", "-0", "007", "1.5e3", ".5", "5.", "+1", " 1", "1 ", "0x1F", "1e999", "1e-999", "inf", "", "1x", "1\0x", "0.1", "1e15"]
+    assert c("EVAL", """
+        for _, text in ipairs(ARGV) do
+            local is_number, number = pcall(function() return text * 1 end)
+            if not is_number and tonumber(text) ~= nil then return text end
+            if is_number and (tonumber(text) ~= number or tostring(tonumber(text) / 3) ~= number / 3 .. '') then return text end
+        end
+        return {tonumber('11', 2), tostring(true), select(2, pcall(tonumber)), (select(2, pcall(tostring)))}""", 0, *texts) == [
+            3, b"true", b"bad argument #1 to '?' (value expected)", b"bad argument #1 to '?' (value expected)"]
+
+
 # ---- The sandbox: what a script cannot reach or change ----
 
 

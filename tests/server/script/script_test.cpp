@@ -142,6 +142,40 @@ TEST_CASE("script: memory is counted and bounded") {
     CHECK(vm.bytes() < before + 100'000);
 }
 
+TEST_CASE("script: a cached string is the right one, also after a collection") {
+    Vm vm;
+    std::string error;
+    std::size_t wrong = 0;
+    const auto push_all = [&](lua_State* lua) {
+        for (std::size_t i = 0; i < 5000; ++i) {
+            // The strings differ in places that the cache does not hash, and are more than it holds.
+            std::string text(i / 3 % 70, 'k');
+            if (!text.empty()) text[i / 210 % text.size()] = '\0';
+            vm.push_string(lua, text);
+            if (bytes_at(lua, -1) != text) ++wrong;
+            lua_pop(lua, 1);
+            if (i % 100 == 0) vm.collect_all();
+        }
+    };
+    REQUIRE(vm.protect(push_all, error));
+    CHECK(wrong == 0);
+}
+
+TEST_CASE("script: a decoded table has the order of one that was filled key by key") {
+    CHECK(replied(R"(
+        local function keys(t) local all = {} for key in pairs(t) do all[#all + 1] = key end return table.concat(all, ' ') end
+        for first = 1, 40 do
+            local filled, json, packed = {}, {}, {}
+            for count = 1, 9 do
+                local key = 'key' .. first * count
+                filled[key], json[count], packed[count] = 1, '"' .. key .. '":1', cmsgpack.pack(key, 1)
+                if keys(cjson.decode('{' .. table.concat(json, ',') .. '}')) ~= keys(filled) then return key end
+                if keys(cmsgpack.unpack(string.char(0x80 + count) .. table.concat(packed))) ~= keys(filled) then return key end
+            end
+        end
+        return keys(cmsgpack.unpack(string.char(0x82) .. cmsgpack.pack('a', 0, 1, 0))))") == "$3\r\n1 a\r\n");
+}
+
 TEST_CASE("script: the first line says what a script may do") {
     CHECK(has(read_shebang("return 1")->flags, ScriptFlag::undeclared));
     CHECK(read_shebang("#!lua\nx")->flags == ScriptFlag::none);
