@@ -33,6 +33,14 @@ BATCH = 32          # requests that are sent together, as a client with a pipeli
 WARM_UP, COUNTED = 2048, 4096
 SKIPPED = 77        # the exit status that ctest takes for "skipped"
 
+DOCUMENT = '{"name":"Ann Example","visits":7,"price":19.95,"weights":[0.30000000000000004,-0.7071067811865476]}'
+CONVERSIONS = """
+local document = cjson.decode(ARGV[1])
+document.visits = cmsgpack.unpack(cmsgpack.pack({count = tonumber(ARGV[2]), kind = 'page'})).count
+redis.call('HSET', KEYS[1], 'text', cjson.encode(document), 'share', document.visits / 7)
+return {redis.call('HGET', KEYS[1], 'share'), tostring(document.price)}
+"""
+
 # What is sent for the i-th request. Data neither grows nor shrinks by it for long.
 COMMANDS: Dict[str, Callable[[int], Request]] = {
     "GET": lambda i: ("GET", "key:%d" % (i % 1000)),
@@ -48,6 +56,10 @@ COMMANDS: Dict[str, Callable[[int], Request]] = {
     "ZRANGE": lambda i: ("ZRANGE", "zset", i % 900, i % 900 + 9),
     "XADD": lambda i: ("XADD", "stream", "MAXLEN", 100, "*", "field", "value"),
     "EVAL": lambda i: ("EVAL", "return redis.call('GET', KEYS[1])", 1, "key:%d" % (i % 1000)),
+    "EVAL cjson": lambda i: ("EVAL", CONVERSIONS, 1, "converted:%d" % (i % 100), DOCUMENT, i),
+    "JSON.GET": lambda i: ("JSON.GET", "document") if i else ("JSON.SET", "document", "$", DOCUMENT),
+    "TDIGEST.ADD": lambda i: (("TDIGEST.ADD", "digest", i * 7919 % 100_003) if i > 1 else
+                              ("TDIGEST.ADD", "digest", *range(0, 100_000, 5)) if i else ("TDIGEST.CREATE", "digest", "COMPRESSION", 1000)),
 }
 
 

@@ -105,6 +105,18 @@ def measure_cpu(client: Any, requests: int) -> None:
             print("%-45s %.2f us, %.1f times %s" % (command, time, time / best[0], commands[0].split()[0]))
 
 
+def measure_documents_and_digests(client: Any, requests: int) -> None:
+    vector = [random.uniform(-1, 1) for _ in range(384)]
+    for name, numbers in (("384 doubles", vector), ("384 numbers with six decimals", [round(number, 6) for number in vector])):
+        client.execute_command("JSON.SET", "vector", "$", text_of(numbers))
+        best = min(cpu_us(client, requests // 50, "JSON.GET vector") for _ in range(3))
+        print("JSON.GET of %s: %.1f us" % (name, best))
+    for compression in (100, 1000, 10_000):
+        client.execute_command("TDIGEST.CREATE", "digest:%d" % compression, "COMPRESSION", compression)
+        best = min(cpu_us(client, requests // 10, "TDIGEST.ADD digest:%d #" % compression) for _ in range(3))
+        print("TDIGEST.ADD with compression %d: %.2f us" % (compression, best))
+
+
 def measure_stall(client: Any, timer: SliceTimer, command: str, preparation: Sequence[Request] = ()) -> None:
     stalls = []
     for _ in range(5):
@@ -142,6 +154,7 @@ def main(arguments: list[str]) -> int:
     measure_memory(options.server)
     with started(options.server) as client:
         measure_cpu(client, options.requests)
+        measure_documents_and_digests(client, options.requests)
     with contextlib.ExitStack() as stack:
         timer = SliceTimer(stack, compile_library(stack.enter_context(tempfile.TemporaryDirectory())))
         measure_stalls(stack.enter_context(started(options.server, **timer.environment)), timer)
