@@ -15,8 +15,9 @@ namespace {
 
 static_assert(kMaxSegmentSamples - 1 <= UINT8_MAX && kMaxSegmentSamples * kMaxCodeBits <= UINT16_MAX);
 
-// Fewer samples are not worth the header of another segment.
-constexpr std::size_t kMinAddedSegmentSamples = 32;
+// Fewer samples are not worth the header of a segment.
+constexpr std::size_t kMinPackedSamples = 32;
+constexpr std::size_t kControlBlockBytes = 40;  // of std::make_shared for an array
 
 // Returns true if the sample was inserted, and false if it replaced another.
 bool put_in_order(std::vector<Sample>& samples, Sample sample) {
@@ -38,7 +39,7 @@ std::size_t encode_segments(std::span<const Sample> samples, std::size_t max_byt
     const auto estimate = [&](std::size_t count, std::size_t bytes) {
         return (max_bytes - out.size()) * count / (bytes + bytes / 16);
     };
-    for (std::size_t fitting = max_bytes; fitting >= (done == 0 ? 1 : kMinAddedSegmentSamples);) {
+    for (std::size_t fitting = kMaxSegmentSamples; fitting >= (done == 0 ? 1 : kMinPackedSamples);) {
         const std::size_t count = std::min({fitting, kMaxSegmentSamples, samples.size() - done});
         if (count == 0) break;
         const Bytes segment = Segment::encode(samples.subspan(done, count), is_compressed, buffer);
@@ -54,16 +55,23 @@ std::size_t encode_segments(std::span<const Sample> samples, std::size_t max_byt
 }  // namespace
 
 Chunk::Chunk(std::span<const Sample> samples, ChunkFormat format) : is_compressed_(format.is_compressed) {
+    if (samples.size() <= kMinPackedSamples || format.max_bytes < kMinPackedSamples * sizeof(Sample)) {
+        restart_tail(samples.front());
+        while (size_ < samples.size() && !is_full(format.max_bytes)) append(samples[size_]);
+        seal();
+        return;
+    }
     const auto candidates = samples.first(std::min(samples.size(), kMaxSamples) - 1);
+    // The whole allocation must fit, with its padding and unused word: the next size class is up to 25% larger.
+    const std::size_t max_bytes = format.max_bytes - kControlBlockBytes - 2 * sizeof(std::uint64_t);
     std::string encoded;
-    const std::size_t count = encode_segments(candidates, format.max_bytes - sizeof(Sample), is_compressed_, encoded);
+    const std::size_t count = encode_segments(candidates, max_bytes, is_compressed_, encoded);
     size_ = static_cast<std::uint16_t>(count + 1);
     restart_tail(samples[count]);
-    if (count > 0) reallocate(1, 0, 0, encoded);
+    reallocate(1, 0, 0, encoded);
 }
 
 std::size_t Chunk::buffer_memory(std::size_t buffer_bytes) {
-    constexpr std::size_t kControlBlockBytes = 40;  // of std::make_shared for an array
     return buffer_bytes == 0 ? 0 : allocation_size(buffer_bytes + kControlBlockBytes);
 }
 
@@ -185,7 +193,10 @@ void Chunk::rewrite_tail(std::span<const Sample> samples) {
 }
 
 void Chunk::seal() {
-    if (tail_size_ == 0) return;
+    if (tail_size_ < kMinPackedSamples) {
+        if (capacity_ > used_words() + 1) reallocate(1);
+        return;
+    }
     std::vector<Sample> tail;
     decode_tail(kMaxTimestamp, tail);
     pack_tail(std::span{tail}.first(tail_size_), last_);

@@ -54,7 +54,7 @@ class Chunk {
     void append(Sample sample);
     // Inserts or replaces a sample that is not later than last().
     void put(Sample sample);
-    // Makes a chunk that is full small, and fast to decode.
+    // Frees the unused space of a chunk that is full, and turns a long tail into a segment.
     void seal();
 
   private:

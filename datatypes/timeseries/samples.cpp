@@ -27,7 +27,11 @@ std::size_t Samples::decode_next(TimeRange& range, Direction direction, std::vec
         out.clear();
         return 0;
     }
-    const TimeRange part = chunk->second.decode_part(is_forward ? wanted.from : wanted.to, wanted.to, out);
+    TimeRange part{wanted.from, wanted.from};
+    if (chunk->second.last().time == wanted.from)
+        out.assign(1, chunk->second.last());
+    else
+        part = chunk->second.decode_part(is_forward ? wanted.from : wanted.to, wanted.to, out);
     if (!is_forward)
         range = {wanted.from, part.from - 1};
     else if (part.to < wanted.to)

@@ -120,8 +120,8 @@ void check_totals(const Samples& samples, const Model& model) {
 }
 
 TEST_CASE("time series segments: long series behave like a map, and a copy does not change") {
-    const auto format = GENERATE(ChunkFormat{}, ChunkFormat{512, true}, ChunkFormat{1048576, true},
-                                 ChunkFormat{4096, false}, ChunkFormat{1048576, false});
+    const auto format = GENERATE(ChunkFormat{}, ChunkFormat{256, true}, ChunkFormat{512, true},
+                                 ChunkFormat{1048576, true}, ChunkFormat{4096, false}, ChunkFormat{1048576, false});
     Source source;
     Samples samples;
     Model model;
@@ -160,6 +160,45 @@ TEST_CASE("time series segments: long series behave like a map, and a copy does 
         REQUIRE(rows_in(samples.range(0, kMaxTimestamp)) == Rows{model.begin(), model.end()});
         REQUIRE(rows_in(copy.range(0, kMaxTimestamp)) == before);
         check_totals(samples, model);
+    }
+}
+
+TEST_CASE("time series segments: a series with small chunks takes no more memory when it is loaded") {
+    for (const ChunkFormat format : {ChunkFormat{48, true}, ChunkFormat{48, false}, ChunkFormat{128, true}}) {
+        const std::vector<Sample> all = Source{}.take(3000);
+        Samples appended;
+        for (const Sample& sample : all) appended.put(sample, format);
+        Samples loaded;
+        loaded.add_chunks(all, format);
+        INFO("seed " << test_seed() << ", chunk size " << format.max_bytes);
+        REQUIRE(rows_in(loaded.range(0, kMaxTimestamp)) == rows_in(appended.range(0, kMaxTimestamp)));
+        // Only the last chunk differs: it is sealed.
+        CHECK(loaded.memory() <= appended.memory() + Chunk::buffer_memory(format.max_bytes));
+    }
+}
+
+TEST_CASE("time series segments: a loaded chunk is allocated within its size") {
+    Source source;
+    for (int round = 0; round < 100; ++round) {
+        const std::vector<Sample> all = source.take(Chunk::kMaxSamples);
+        for (const std::uint32_t bytes : {512U, 1024U, 4096U}) {
+            const Chunk chunk{all, {bytes, round % 10 != 0}};
+            INFO("seed " << test_seed() << ", round " << round);
+            REQUIRE(Chunk::buffer_memory(chunk.buffer_bytes()) <= bytes);
+        }
+    }
+}
+
+TEST_CASE("time series segments: reading from the last sample decodes no others") {
+    Samples samples;
+    for (const Sample& sample : Source{}.take(200)) samples.put(sample, {});
+    const Sample last = *samples.last();
+    for (const Direction direction : {Direction::forward, Direction::reverse}) {
+        TimeRange range{last.time, kMaxTimestamp};
+        std::vector<Sample> out;
+        CHECK(samples.decode_next(range, direction, out) == 1);
+        const Rows expected{{last.time, bits_of(last.value)}};
+        CHECK(rows_in(samples.range(last.time, kMaxTimestamp, direction)) == expected);
     }
 }
 
