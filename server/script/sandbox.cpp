@@ -237,7 +237,8 @@ int safe_collectgarbage(lua_State* lua) {
 
 // Fast paths in front of the library's functions, which are the upvalue.
 int fast_tonumber(lua_State* lua) {
-    if (lua_gettop(lua) == 1 && lua_type(lua, 1) == LUA_TSTRING) {
+    constexpr std::size_t kMaxFastBytes = 32;  // parse_double() copies a text that is not a plain number
+    if (lua_gettop(lua) == 1 && lua_type(lua, 1) == LUA_TSTRING && lua_objlen(lua, 1) <= kMaxFastBytes) {
         if (const std::optional<double> number = parse_double(bytes_at(lua, 1))) {
             lua_pushnumber(lua, *number);
             return 1;

@@ -38,6 +38,11 @@ def test_each_call_gets_its_own_reply_after_replies_of_any_size(c):
         return 'same'""", 1, "key") == b"same"
 
 
+def test_tonumber_refuses_a_long_text_without_reading_it(c):
+    # With a copy for each call, this would move more than a terabyte.
+    assert c("EVAL", "local text = ('x'):rep(2^23) for i = 1, 200000 do assert(not tonumber(text)) end return 1", 0) == 1
+
+
 def test_tonumber_and_tostring_agree_with_the_interpreter(c):
     texts = ["7", "-0", "007", "1.5e3", ".5", "5.", "+1", " 1", "1 ", "0x1F", "1e999", "1e-999", "inf", "", "1x", "1\0x", "0.1", "1e15"]
     assert c("EVAL", """
