@@ -21,7 +21,7 @@
 namespace keel::script {
 
 // Puts the reply that these bytes are on Lua's stack: one whole reply of ours, in either protocol.
-// Needs three free stack slots.
+// Needs two free stack slots.
 void push_reply(lua_State* lua, Bytes encoded);
 
 // Puts {err = text} there; `counted`: statistics know of it already.

@@ -16,7 +16,16 @@ namespace keel::script {
 
 class StringCache {
   public:
-    // The same as push_bytes(), but needs three free stack slots.
+    // Call once, before any script runs. A script may have used up the memory, and Lua 5.1 loses entries of a table
+    // that runs out of memory while it grows. So push() must never add to the registry.
+    void reserve_references(lua_State* lua) {
+        for (Slot& slot : slots_) {
+            lua_pushboolean(lua, 0);
+            slot.reference = luaL_ref(lua, LUA_REGISTRYINDEX);
+        }
+    }
+
+    // The same as push_bytes(), but needs two free stack slots.
     void push(lua_State* lua, Bytes text) {
         if (text.size() < kMinBytes || text.size() > kMaxBytes) return push_bytes(lua, text);
         const std::uint64_t hash = hash_of(text);
@@ -56,11 +65,7 @@ class StringCache {
 
     [[gnu::noinline]] static void keep_top(lua_State* lua, Slot& slot) {
         lua_pushvalue(lua, -1);
-        if (slot.reference == LUA_NOREF) {
-            slot.reference = luaL_ref(lua, LUA_REGISTRYINDEX);
-        } else {
-            lua_rawseti(lua, LUA_REGISTRYINDEX, slot.reference);
-        }
+        lua_rawseti(lua, LUA_REGISTRYINDEX, slot.reference);
         const Bytes text = bytes_at(lua, -1);
         slot.text = text.data();
         slot.size = static_cast<std::uint16_t>(text.size());

@@ -80,6 +80,7 @@ Vm::Vm(bool unsafe_functions) {
                 lua_pushstring(lua, kNames[i]);
                 names_[i] = luaL_ref(lua, LUA_REGISTRYINDEX);
             }
+            strings_.reserve_references(lua);
             open_safe_libraries(lua, unsafe_functions);
             lua_pushvalue(lua, LUA_GLOBALSINDEX);
             globals_ = luaL_ref(lua, LUA_REGISTRYINDEX);

@@ -64,7 +64,7 @@ class Vm {
     void push_name(lua_State* lua, Name name) const {
         lua_rawgeti(lua, LUA_REGISTRYINDEX, names_[static_cast<std::size_t>(name)]);
     }
-    // For a string that is likely to recur. Needs three free stack slots.
+    // For a string that is likely to recur. Needs two free stack slots.
     void push_string(lua_State* lua, Bytes text) { strings_.push(lua, text); }
     // Other globals than the real ones, a table at the top of the stack that is taken, until they are given back.
     void replace_globals();

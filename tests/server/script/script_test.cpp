@@ -161,6 +161,22 @@ TEST_CASE("script: a cached string is the right one, also after a collection") {
     CHECK(wrong == 0);
 }
 
+TEST_CASE("script: caching a string adds nothing to the registry, which must not grow when memory is short") {
+    Vm vm;
+    std::string error;
+    std::size_t added = 0;
+    const auto push_all = [&](lua_State* lua) {
+        const std::size_t before = lua_objlen(lua, LUA_REGISTRYINDEX);
+        for (int i = 0; i < 3000; ++i) {
+            vm.push_string(lua, "field:" + std::to_string(i / 3));
+            lua_pop(lua, 1);
+        }
+        added = lua_objlen(lua, LUA_REGISTRYINDEX) - before;
+    };
+    REQUIRE(vm.protect(push_all, error));
+    CHECK(added == 0);
+}
+
 TEST_CASE("script: a decoded table has the order of one that was filled key by key") {
     CHECK(replied(R"(
         local function keys(t) local all = {} for key in pairs(t) do all[#all + 1] = key end return table.concat(all, ' ') end
