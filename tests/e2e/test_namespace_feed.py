@@ -17,7 +17,7 @@ import slicing
 import slot_migrations
 import tiers
 from group import call, primary, replica_of, together
-from keel import ROOT, info_of, keel_only, wait_for
+from keel import ROOT, info_of, keel_only, plain_only, wait_for
 from levels import code, voter_group
 from namespaces import check, usage
 from played_connector import PlayedConnector, store_line
@@ -493,6 +493,7 @@ def test_a_loaded_row_is_no_event(start):
         assert "backing store 'ch'" in c("CONFIG", "SET", "backing-store", "ch ch read-through")
 
 
+@plain_only
 def test_migrate_is_a_deletion(start, c):
     target = start()
     run(c, "SET order:1 a", ["MIGRATE", "127.0.0.1", target.port, "order:1", 0, 30000])
@@ -500,6 +501,7 @@ def test_migrate_is_a_deletion(start, c):
     assert "feed" in c("MIGRATE", "127.0.0.1", target.port, "changes", 0, 30000, "COPY")
 
 
+@plain_only
 def test_a_backup_restores_the_feed_under_import_mode(start, archive):
     server, target = primary(start, FEED), start(FEED)
     archive.run(server)
@@ -526,6 +528,8 @@ def consumer(server, **options):
     """The example's functions, and a client for them."""
     pytest.importorskip("redis")
     example = runpy.run_path(os.path.join(ROOT, "docs", "examples", "change_feed.py"))
+    if server.tls:
+        options.update(ssl=True, ssl_cert_reqs="none")
     client = example["connect"]("127.0.0.1", server.port, **options)
     try:
         yield example, client
