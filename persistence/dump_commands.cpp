@@ -3,6 +3,7 @@
 
 #include "conf/settings/snapshot.h"
 #include "datatypes/command/peer_rules.h"
+#include "datatypes/command/slicer.h"
 #include "datatypes/command/value_replication.h"
 #include "datatypes/extension/module_format.h"
 #include "datatypes/json/type.h"
@@ -136,9 +137,33 @@ class BlockSink final : public rdb::ByteSink {
     BlockPtr block_;
 };
 
-// The payload of a large value goes into a block, which is sent without another copy.
-Status reply_payload(Context& cx, const ValueRef& value) {
-    constexpr std::size_t kLargeValueBytes = 256 * 1024;
+class SlicedSink final : public rdb::ByteSink {
+  public:
+    explicit SlicedSink(SlicedOutput& out) : out_(out) {}
+
+    Status write(Bytes bytes) override {
+        out_.append_to_bulk(bytes);
+        return {};
+    }
+
+  private:
+    SlicedOutput& out_;
+};
+
+Steps dump_in_steps(ValueRef value, RdbTag tag, std::uint16_t version, rdb::Writer::Options options,
+                    SlicedOutput& out) {
+    SlicedSink sink{out};
+    rdb::Writer writer{options, sink};
+    writer.byte(static_cast<std::uint8_t>(tag));
+    KEEL_AWAIT(type_ops(value.type).save(value, tag, writer));
+    rdb::write_footer(writer, version);
+    writer.flush();
+}
+
+// The payload of a large value is written in slices, or into a block that is sent without another copy.
+Status reply_payload(Context& cx, const Entry& entry) {
+    constexpr std::size_t kLargeValueBytes = kLongReplyBytes;
+    const ValueRef value = entry.value();
     const TypeOps& ops = type_ops(value.type);
     if (value.payload == nullptr || ops.memory(value) < kLargeValueBytes) {
         KEEL_TRY(const std::string payload, rdb::dump_value(value, cx.settings));
@@ -147,8 +172,14 @@ Status reply_payload(Context& cx, const ValueRef& value) {
     }
     const RdbDialect dialect = rdb::dialect_for(cx.settings.snapshot.compatible_with, value);
     KEEL_TRY(const RdbTag tag, ops.tag(value, dialect));
+    const rdb::Writer::Options options{.squeeze = cx.settings.snapshot.compression, .checksum = true};
+    if (value.type != Type::string && may_slice(cx)) {
+        return cx.slicer->reply(cx, ReplyKind::bulk, &entry, [&](SlicedOutput& out) {
+            return dump_in_steps(value, tag, dialect.version, options, out);
+        });
+    }
     BlockSink sink{kLargeValueBytes};
-    rdb::Writer out{{.squeeze = cx.settings.snapshot.compression, .checksum = true}, sink};
+    rdb::Writer out{options, sink};
     rdb::write_payload(out, tag, dialect.version, [&](Saver& to) { ops.save(value, tag, to).finish(); });
     out.flush();
     cx.reply().bulk(sink.finish());
@@ -164,7 +195,7 @@ Status DumpCommands::dump(Context& cx) {
         cx.reply().null();
         return {};
     }
-    const Status replied = reply_payload(cx, entry->value());
+    const Status replied = reply_payload(cx, *entry);
     if (!replied) return Error{std::string{"ERR "}.append(replied.error().text())};
     return {};
 }

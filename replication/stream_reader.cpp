@@ -75,14 +75,20 @@ std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
             return parsed;
         }
         const Request& request = parser_.request();
-        if (may_wait && target_.must_wait(words_.view(request.first, request.count), db_)) [[unlikely]] {
+        const std::span<const Bytes> words = words_.view(request.first, request.count);
+        const bool is_long = !in_unit_ && target_.may_take_long(words, db_);
+        if (is_long && !requests_.empty()) [[unlikely]] {
+            parsed -= parser_.consumed();
+            break;
+        }
+        if ((may_wait || is_long) && target_.must_wait(words, db_, is_long)) [[unlikely]] {
             look_ahead(input.substr(parsed));
             parsed -= parser_.consumed();
             taken.must_wait = true;
             break;
         }
         add(request, parsed);
-        if (ends_batch_) break;
+        if (ends_batch_ || is_long) break;
     }
     if (!requests_.empty()) {
         Applier::Outcome outcome = target_.apply(words_, requests_);

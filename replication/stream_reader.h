@@ -30,8 +30,12 @@ class StreamTarget : public Applier {
     virtual void select(int db) = 0;
     // Whether must_wait() can be true at all now.
     [[nodiscard]] virtual bool may_wait() const { return false; }
-    // The command, and all behind it, should be applied later.
-    [[nodiscard]] virtual bool must_wait(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
+    // Such a command gets a batch of its own, outside transactions, and must_wait() is asked in any case.
+    [[nodiscard]] virtual bool may_take_long(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
+    // The command, and all behind it, should be applied later. `is_long`: may_take_long(), and nothing precedes it.
+    [[nodiscard]] virtual bool must_wait(std::span<const Bytes> /*words*/, int /*db*/, bool /*is_long*/) {
+        return false;
+    }
     // After must_wait(): one of the commands behind that one, whose values can be loaded meanwhile. False: no more.
     [[nodiscard]] virtual bool look_ahead(std::span<const Bytes> /*words*/, int /*db*/) { return false; }
     // How far the data is behind what was passed on, if the target queues commands.

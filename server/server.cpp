@@ -379,6 +379,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     effects.set_heard(false);  // the stream says when
     dispatcher.context().blocker = &blocking;
     dispatcher.context().slicer = &sliced_replies;
+    dispatcher.context().precomputed = &precomputations;
     dispatcher.context().authorizer = &undeclared_keys;
     dispatcher.context().encode_value = rdb::dump_value;
     apply_settings();

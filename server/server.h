@@ -70,6 +70,7 @@
 #include "server/request/call_recorder.h"
 #include "server/request/consistency_gate.h"
 #include "server/request/dispatch.h"
+#include "server/request/precomputations.h"
 #include "server/request/script_host.h"
 #include "server/request/sliced_replies.h"
 #include "server/request/undeclared_keys.h"
@@ -199,6 +200,7 @@ struct Server {
     ConsistencyGate consistency;
     WriteGate write_gate;
     SlicedReplies sliced_replies;
+    Precomputations precomputations{*this};
     const SentinelDependencies sentinel_deps;
     std::unique_ptr<SentinelNode> sentinel;  // null: this server holds data
     const ClusterDependencies cluster_deps;

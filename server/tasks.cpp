@@ -92,12 +92,14 @@ void schedule_read_view_tasks(Server& server) {
             const bool has_resumed = server.write_gate.resume_writers();
             server.source.forkless().work();
             server.sliced_replies.work();
+            server.precomputations.work();
             return (server.verification.has_work() && server.verification.work()) || has_resumed;
         },
         [&server](std::int64_t now_us) {
             if (server.write_gate.has_release()) return now_us;
             const std::int64_t snapshot_us = server.source.forkless().next_work_us(now_us).value_or(kNeverUs);
-            const std::int64_t next_us = std::min(snapshot_us, server.sliced_replies.next_work_us());
+            const std::int64_t next_us =
+                std::min({snapshot_us, server.sliced_replies.next_work_us(), server.precomputations.next_work_us()});
             return server.verification.has_work() ? std::min(next_us, server.verification.next_work_us()) : next_us;
         });
 }

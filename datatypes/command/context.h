@@ -23,6 +23,7 @@
 
 namespace keel {
 
+class PrecomputedResults;
 class Slicer;
 
 struct Context {
@@ -50,6 +51,7 @@ struct Context {
     KeyAuthorizer* authorizer = nullptr;  // for the life of the dispatcher; null: there are no ACLs
     // The payload of DUMP, whose format belongs to a higher layer. For the life of the dispatcher; null in unit tests.
     Result<std::string> (*encode_value)(const ValueRef&, const SettingsView&) = nullptr;
+    PrecomputedResults* precomputed = nullptr;  // for the life of the dispatcher; null: handlers compute everything
 
     [[nodiscard]] Reply& reply() const { return *out; }
     [[nodiscard]] Database& db() const { return *database; }

@@ -184,8 +184,8 @@ void Command::derive_shortcuts() {
         reads_string_ = has(keys.front().use, Use::access) && spec_->group == Group::string;
     }
     // A handler that is bound to no object and has keys belongs to a data type, and sees only its Context.
-    const bool is_simple = spec_->run.plain() != nullptr && parent_ == nullptr && spec_->subcommands.empty() && first_key_ != 0 &&
-                           is(Flag::write | Flag::readonly) &&
+    const bool is_simple = spec_->run.plain() != nullptr && parent_ == nullptr && spec_->subcommands.empty() &&
+                           first_key_ != 0 && is(Flag::write | Flag::readonly) && spec_->precompute == nullptr &&
                            !is(Flag::blocking | Flag::is_protected | Flag::no_multi | Flag::admin);
     if (!is_simple) return;
     simple_handler_ = spec_->run.plain();

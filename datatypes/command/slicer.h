@@ -21,11 +21,16 @@
 
 namespace keel {
 
-enum class ReplyKind : std::uint8_t { array, map, set };
+enum class ReplyKind : std::uint8_t { array, map, set, bulk };
 
 struct SlicedOutput {
-    Reply& reply;            // for the elements; the header is added at the end
-    std::size_t length = 0;  // of the aggregate; a map counts pairs
+    Reply& reply;            // for the elements, or the raw bytes of a bulk string; the header is added at the end
+    std::size_t length = 0;  // of the aggregate; a map counts pairs, and a bulk string bytes
+
+    void append_to_bulk(Bytes bytes) {
+        reply.raw(bytes);
+        length += bytes.size();
+    }
 };
 
 class Slicer {
@@ -42,13 +47,13 @@ class Slicer {
 
 // From this many elements on, a reply takes about 100 microseconds.
 inline constexpr std::size_t kLongReplyElements = 4096;
+inline constexpr std::size_t kLongReplyBytes = std::size_t{256} * 1024;
 
 [[nodiscard]] inline bool may_slice(const Context& cx) { return cx.slicer != nullptr && cx.slicer->accepts(cx); }
 
 // For a reply with `count` of the `total` elements of a value.
 [[nodiscard]] inline bool is_long_reply(const Context& cx, const Entry& entry, std::size_t count, std::size_t total) {
     constexpr std::size_t kAlwaysShort = 128;
-    constexpr std::size_t kLongReplyBytes = std::size_t{256} * 1024;
     if (count <= kAlwaysShort) [[likely]]
         return false;
     return (count >= kLongReplyElements || estimated_bytes(entry.value()) / total * count >= kLongReplyBytes) &&

@@ -21,6 +21,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 
 #include "protocol/base/bytes.h"
@@ -280,6 +281,11 @@ using KeyFinder = Status (*)(std::span<const Bytes> words, KeyList& out);
 // Finds the database that a command's last key is written to (MOVE, COPY). -1: the argument is invalid.
 using DatabaseFinder = std::int64_t (*)(std::span<const Bytes> words, int selected);
 
+// Plans the long part of a request, or returns null if it has none: see precomputation.h.
+class Precomputation;
+class PrecomputationInputs;
+using Planner = std::unique_ptr<Precomputation> (*)(Context&, PrecomputationInputs&);
+
 // Tips of COMMAND INFO that many rows give.
 inline constexpr Bytes kVarying[] = {"nondeterministic_output"};
 inline constexpr Bytes kOnAllNodes[] = {"request_policy:all_nodes", "response_policy:all_succeeded"};
@@ -294,6 +300,7 @@ struct CommandSpec {
     KeySpecs keys{};
     KeyFinder find_keys = nullptr;
     DatabaseFinder find_database = nullptr;
+    Planner precompute = nullptr;
     Group group = Group::generic;
     Bytes since = "1.0.0";
     Bytes complexity = {};

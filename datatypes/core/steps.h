@@ -13,6 +13,7 @@
 // The data must not change between steps: see ValuePin and PointInTimeScan in datatypes/keyspace.
 #pragma once
 
+#include <algorithm>
 #include <coroutine>
 #include <cstddef>
 #include <utility>
@@ -65,6 +66,30 @@ class [[nodiscard]] Steps {
 };
 
 inline constexpr std::suspend_always kEndOfStep{};
+
+// Runs other Steps as a part of this coroutine. Temporaries in the argument end before the first of those steps.
+#define KEEL_AWAIT(...) \
+    for (::keel::Steps awaited_steps = (__VA_ARGS__); awaited_steps.step();) co_await ::keel::kEndOfStep
+
+// Calls `work` in each step, until it returns false.
+template <typename Work>
+Steps repeat_in_steps(Work work) {
+    while (work()) co_await kEndOfStep;
+}
+
+// Calls work(from, to) for consecutive parts of [0, count), one in each step. A single part is done at once.
+template <typename Work>
+Steps for_parts(std::size_t count, std::size_t part_size, Work work) {
+    if (count <= part_size) {
+        work(std::size_t{0}, count);
+        return {};
+    }
+    return repeat_in_steps([=, from = std::size_t{0}]() mutable {
+        const std::size_t to = std::min(count, from + part_size);
+        work(std::exchange(from, to), to);
+        return to < count;
+    });
+}
 
 // Measures the work of a step in bytes copied, plus a fixed cost per element for its cache miss.
 class StepMeter {

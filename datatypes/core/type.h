@@ -103,6 +103,7 @@ class HashChain;
 class KeyIndex;
 class Loader;
 class ModuleLoader;
+class OwnedValue;
 class Saver;
 struct Context;
 struct Encodings;
@@ -140,6 +141,8 @@ struct TypeOps {
     // A new value of these members, in their order and in the form that the settings ask for; the payload is the
     // caller's. For lists.
     ValueRef (*make)(std::span<const Bytes> members, const Encodings& settings) = nullptr;
+    // Appends members to what `make` has returned, and returns its new state.
+    ValueRef (*append)(const ValueRef&, std::span<const Bytes> members, const Encodings& settings) = nullptr;
     // Whether the value has the member, and its score if `score` is not null. Not for lists.
     bool (*find)(const ValueRef&, Bytes member, double* score) = nullptr;
     // The table that finds members by hash_bytes(), for prefetching. Null if this form has none.
@@ -151,6 +154,10 @@ struct TypeOps {
     // Removes members that are due by `now`, the earliest first, at most `most`; returns how many. The payload of the
     // entry may change.
     std::size_t (*remove_due)(Entry&, UnixMs now, std::size_t most, DueVisitor) = nullptr;
+    // `clone` and `each` in the manner of `save`: the value must not change until the steps have ended. The visitor
+    // must live as long, and return true.
+    Steps (*clone_in_steps)(const ValueRef&, OwnedValue& copy) = nullptr;
+    Steps (*each_in_steps)(const ValueRef&, MemberVisitor) = nullptr;
 
     // ---- Extension types (datatypes/extension/extension.h)
 

@@ -6,12 +6,14 @@
 // Invariants:
 //   1. add() flushes at kMaxWaiting items, which bounds the temporary memory. The table grows as usual from there.
 //   2. The caller calls flush() before it reads or destroys the table.
+//   3. Nothing is added while a flush is unfinished.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -29,7 +31,7 @@ class BulkInsert {
     // Without `discard`, all keys must be distinct. With it, an item whose key is present is passed to it.
     explicit BulkInsert(Table<Traits>& table, Discard discard = {}) : table_(table), discard_(std::move(discard)) {}
 
-    // At least this many items will be added.
+    // About this many items will be added.
     void reserve(std::size_t items) {
         items_.reserve(std::min(items, kMaxWaiting));
         hashes_.reserve(std::min(items, kMaxWaiting));
@@ -41,30 +43,46 @@ class BulkInsert {
         if (items_.size() == kMaxWaiting) flush();
     }
 
+    // A caller that works in steps should flush now, or add() may do all of that at once.
+    [[nodiscard]] bool is_nearly_full() const { return items_.size() >= kMaxWaiting - kMaxWaiting / 16; }
+
     void flush() {
+        while (flush_step()) {
+        }
+    }
+    // Some microseconds of flush(). False: it is done.
+    bool flush_step() {
         constexpr std::size_t kAhead = 24;
-        if (items_.size() > 2 * table_.size()) resize_table();
-        for (std::size_t i = 0; i < items_.size(); ++i) {
+        constexpr std::size_t kItemsPerStep = 512;
+        if (inserted_ == 0 && !presizer_ && items_.size() > 2 * table_.size()) begin_resize();
+        if (presizer_ && presizer_->step()) return true;
+        presizer_.reset();
+        const std::size_t end = std::min(items_.size(), inserted_ + kItemsPerStep);
+        for (std::size_t i = inserted_; i < end; ++i) {
             if (i + kAhead < items_.size()) table_.prefetch_line(hashes_[i + kAhead]);
             if (discard_ && contains(items_[i], hashes_[i]))
                 discard_(items_[i]);
             else
                 table_.insert(items_[i], hashes_[i]);
         }
+        inserted_ = end;
+        if (end < items_.size()) return true;
+        inserted_ = 0;
         items_.clear();
         hashes_.clear();
+        return false;
     }
 
   private:
     static constexpr std::size_t kMaxWaiting = std::size_t{1} << 20;
 
     // Only an empty table can be sized, so its items wait again.
-    void resize_table() {
+    void begin_resize() {
         table_.drain([this](Item* item) {
             items_.push_back(item);
             hashes_.push_back(Table<Traits>::hash_of(item));
         });
-        table_.expect(hashes_);
+        presizer_.emplace(table_, hashes_);
     }
     // Reads `item` only if another has the same mark and tag.
     [[nodiscard]] bool contains(const Item* item, std::uint64_t hash) const {
@@ -76,6 +94,8 @@ class BulkInsert {
     Discard discard_;
     std::vector<Item*> items_;
     std::vector<std::uint64_t> hashes_;
+    std::optional<table::TableCore::Presizer> presizer_;
+    std::size_t inserted_ = 0;  // by the unfinished flush
 };
 
 }  // namespace keel

@@ -89,17 +89,56 @@ Segment TableCore::compact_lines(std::uint32_t index) {
     return {*word};
 }
 
-void TableCore::expect(std::span<const std::uint64_t> hashes) {
+TableCore::Presizer::Presizer(TableCore& table, std::span<const std::uint64_t> hashes)
+    : table_(table), hashes_(hashes) {
+    KEEL_CHECK(table.empty());
+    table.clear_structure();
+    while (hashes.size() > table.segments() * kSplitAbove) {
+        table.grow_directory();
+        *table.word_at(static_cast<std::uint32_t>(table.segments() - 1)) = 0;
+    }
+    counts_.resize(table.segments());
+}
+
+bool TableCore::Presizer::step() {
     constexpr std::uint8_t kMaxCount = 255;  // a corrupt file can repeat one key any number of times
-    KEEL_CHECK(empty());
-    clear_structure();
-    while (hashes.size() > segments() * kSplitAbove) grow_directory();
-    std::vector<std::uint8_t> counts(segments());
-    for (const std::uint64_t hash : hashes) {
-        std::uint8_t& count = counts[where(spread(hash)).index];
+    constexpr std::size_t kHashesPerStep = 4096;
+    constexpr std::size_t kSegmentsPerStep = 32;
+    const auto counted = hashes_.first(std::min(hashes_.size(), kHashesPerStep));
+    for (const std::uint64_t hash : counted) {
+        std::uint8_t& count = counts_[table_.where(table_.spread(hash)).index];
         if (count < kMaxCount) ++count;
     }
-    for (std::uint32_t i = 0; i < counts.size(); ++i) *word_at(i) = new_segment(counts[i]).with_count(0).word;
+    hashes_ = hashes_.subspan(counted.size());
+    if (!hashes_.empty()) return true;
+    const std::size_t end = std::min(counts_.size(), sized_segments_ + kSegmentsPerStep);
+    for (; sized_segments_ < end; ++sized_segments_)
+        *table_.word_at(sized_segments_) = table_.new_segment(counts_[sized_segments_]).with_count(0).word;
+    return end < counts_.size();
+}
+
+std::uint64_t TableCore::copy_part(const TableCore& from, std::uint64_t cursor) {
+    constexpr std::uint64_t kSegmentsPerPart = 32;
+    if (cursor == 0) {
+        KEEL_CHECK(empty());
+        clear_structure();
+        spread_ = from.spread_;
+        peak_ = from.peak_;
+    }
+    const std::uint64_t end = std::min(from.segments(), cursor + kSegmentsPerPart);
+    for (auto index = static_cast<std::uint32_t>(cursor); index < end; ++index) {
+        if (index != 0) grow_directory();
+        const Segment original = from.segment_at(index);
+        Segment copy;
+        if (const unsigned lines = original.lines(); lines != 0) {
+            void* const memory = std::memcpy(line_heap().allocate(lines), original.at(), lines * sizeof(Line));
+            copy = Segment::of(static_cast<Line*>(memory), lines, original.count());
+        }
+        *word_at(index) = copy.word;
+        lines_ += copy.lines();
+        size_ += copy.count();
+    }
+    return end < from.segments() ? end : 0;
 }
 
 void TableCore::insert_item(const void* item, std::uint64_t hash, Rehash rehash) {

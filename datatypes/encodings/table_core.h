@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "datatypes/encodings/prefetch.h"
 #include "datatypes/encodings/table_line.h"
@@ -54,8 +55,23 @@ class TableCore {
     [[nodiscard]] double fill() const noexcept;
 
     // Gives an empty table the segments and lines that items with these hashes need, so that inserting them moves no
-    // item. The caller inserts them next. O(hashes).
-    void expect(std::span<const std::uint64_t> hashes);
+    // item. The caller inserts them next. O(hashes) in all.
+    class Presizer {
+      public:
+        Presizer(TableCore& table, std::span<const std::uint64_t> hashes);
+        // Some microseconds of the work. False: it is done.
+        bool step();
+
+      private:
+        TableCore& table_;
+        std::span<const std::uint64_t> hashes_;  // not counted yet
+        std::vector<std::uint8_t> counts_;       // by segment
+        std::uint32_t sized_segments_ = 0;
+    };
+
+    // Makes an empty table refer to the items of another, with the same order(), a few segments at a time. The cursor
+    // begins at 0, and is 0 again at the end. Until then, the table may only be destroyed.
+    [[nodiscard]] std::uint64_t copy_part(const TableCore& from, std::uint64_t cursor);
 
     // Forgets every item (they stay as they are: their owner ends them) and frees all memory. O(segments).
     void clear_structure() noexcept;

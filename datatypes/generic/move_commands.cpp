@@ -4,7 +4,9 @@
 // and value go along.
 #include "datatypes/command/context.h"
 #include "datatypes/command/database_index.h"
+#include "datatypes/command/precomputation.h"
 #include "datatypes/command/value_replication.h"
+#include "datatypes/core/owned_value.h"
 #include "datatypes/generic/families.h"
 #include "protocol/base/number.h"
 
@@ -114,6 +116,33 @@ std::int64_t target_of_copy(std::span<const Bytes> words, int selected) {
 // Redis refuses COPY of filters and sketches.
 bool can_peers_copy(Type type) { return !is_extension(type) || type == Type::json || type == Type::timeseries; }
 
+class Cloning final : public Precomputation {
+  public:
+    explicit Cloning(const ValueRef& original) : original_(original) {}
+    Steps compute() override { return type_ops(original_.type).clone_in_steps(original_, clone_); }
+    [[nodiscard]] ValueRef release() { return clone_.release(); }
+
+  private:
+    const ValueRef original_;
+    OwnedValue clone_;
+};
+
+std::unique_ptr<Precomputation> plan_copy(Context& cx, PrecomputationInputs& inputs) {
+    constexpr std::size_t kMinBytes = std::size_t{512} * 1024;
+    const Key from = cx.next_key();
+    const Key to = cx.next_key();
+    const Entry* const entry = inputs.read(from);
+    const Result<CopyOptions> options = read_copy_options(cx);
+    if (entry == nullptr || !options) return nullptr;
+    if (options->target == &cx.db() && from.text == to.text) return nullptr;
+    if (!options->replace && options->target->peek(to) != nullptr) return nullptr;
+    const ValueRef value = entry->value();
+    const TypeOps& ops = type_ops(value.type);
+    if (ops.clone_in_steps == nullptr) return nullptr;
+    const bool is_long = ops.free_effort(value) >= kPrecomputedElements || ops.memory(value) >= kMinBytes;
+    return is_long ? std::make_unique<Cloning>(value) : nullptr;
+}
+
 // COPY source destination [DB db] [REPLACE]
 Status copy(Context& cx) {
     const Key from = cx.next_key();
@@ -125,11 +154,12 @@ Status copy(Context& cx) {
 
     const Entry* entry = cx.read(from);
     if (entry == nullptr) return reply_flag(cx, false);
+    const auto cloning = take_precomputed<Cloning>(cx);
     Entry* in_the_way = target.write(to);
     if (in_the_way != nullptr && !options.replace) return reply_flag(cx, false);
 
     const ValueRef value = entry->value();
-    const ValueRef second = type_ops(value.type).clone(value);
+    const ValueRef second = cloning ? cloning->release() : type_ops(value.type).clone(value);
     const bool replaces = in_the_way != nullptr;
     const Type old_type = replaces ? in_the_way->logical_type() : value.type;
     if (replaces) target.erase(to, in_the_way, cx.keyspace.lazy_overwrite);
@@ -182,6 +212,7 @@ constexpr CommandSpec kMoveRows[] = {
      .categories = Category::keyspace,
      .keys = from_to(Use::ro | Use::access, Use::ow | Use::update),
      .find_database = target_of_copy,
+     .precompute = plan_copy,
      .since = "6.2.0",
      .complexity = "O(N) where N is the number of elements in the value",
      .summary = "Copies the value of a key to another key.",

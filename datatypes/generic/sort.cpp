@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "datatypes/core/sort_in_steps.h"
 #include "protocol/base/number.h"
 
 namespace keel::generic {
@@ -67,18 +68,6 @@ struct ByText {
     }
 };
 
-template <typename Less>
-std::span<Item> in_order(std::vector<Item>& items, Window window, Less less) {
-    const auto begin = items.begin() + static_cast<std::ptrdiff_t>(window.first);
-    const auto end = begin + static_cast<std::ptrdiff_t>(window.count);
-    if (window.count != 0) {
-        if (begin != items.begin()) std::nth_element(items.begin(), begin, items.end(), less);
-        if (end != items.end()) std::nth_element(begin, end, items.end(), less);
-        std::sort(begin, end, less);
-    }
-    return {items.data() + window.first, window.count};
-}
-
 }  // namespace
 
 Window window_of(std::size_t total, std::int64_t offset, std::int64_t count) {
@@ -89,25 +78,55 @@ Window window_of(std::size_t total, std::int64_t offset, std::int64_t count) {
 }
 
 Result<std::span<Item>> Sorting::run(Context& cx, const SortRequest& request, const ValueRef& value) {
-    const TypeOps& ops = type_ops(value.type);
-    const Window window = window_of(ops.count(value), request.offset, request.count);
+    if (!request.by) {
+        sort_by_elements(request, value, cx.args.logged()).finish();
+        return sorted();
+    }
     // A set has no order that is the same on every server: what is stored, or what a script goes by, is given one.
     const bool needs_order = value.type == Type::set && (request.destination || cx.caller->in_script);
     if (request.unordered && !needs_order) {
-        take(value, window, request.descending);
+        take(value, window_of(type_ops(value.type).count(value), request.offset, request.count), request.descending);
         return std::span<Item>{items_};
     }
     gather(value);
-    if (request.alpha || request.unordered) {
-        KEEL_TRY(weigh_by_text(cx, request));
-        return in_order(items_, window,
-                        ByText{.descending = request.descending,
-                               .all_bytes = request.destination.has_value(),
-                               .ties_by_elements = value.type == Type::set && request.destination});
-    }
-    KEEL_TRY(const bool are_numbers, weigh_by_number(cx, request));
-    if (!are_numbers) return errors::kScoresNotDouble;
-    return in_order(items_, window, ByNumber{request.descending});
+    KEEL_TRY(request.alpha || request.unordered ? weigh_by_text(cx, request) : weigh_by_number(cx, request));
+    put_in_order(request, value).finish();
+    return sorted();
+}
+
+Steps Sorting::sort_by_elements(const SortRequest& request, ValueRef value, bool is_logged) {
+    const TypeOps& ops = type_ops(value.type);
+    const bool is_collated = request.alpha && !request.destination && !collates_by_bytes();
+    const auto add_with_weight = [&](Bytes element, double) {
+        add(element);
+        Item& item = items_.back();
+        if (request.alpha)
+            item.weight.text = is_collated ? texts_.add_collated(*item.element) : item.element;
+        else
+            weigh(item, item.element->bytes(), is_logged);
+        return true;
+    };
+    items_.reserve(ops.count(value));
+    KEEL_AWAIT(ops.each_in_steps(value, add_with_weight));
+    KEEL_AWAIT(put_in_order(request, value));
+}
+
+Steps Sorting::put_in_order(const SortRequest& request, const ValueRef& value) {
+    if (has_bad_weight_) return {};
+    const std::span<Item> items{items_};
+    const Window window = window_of(items.size(), request.offset, request.count);
+    window_ = items.subspan(window.first, window.count);
+    if (!request.alpha && !request.unordered)
+        return sort_in_steps(items, window.first, window.count, ByNumber{request.descending});
+    return sort_in_steps(items, window.first, window.count,
+                         ByText{.descending = request.descending,
+                                .all_bytes = request.destination.has_value(),
+                                .ties_by_elements = value.type == Type::set && request.destination});
+}
+
+Result<std::span<Item>> Sorting::sorted() const {
+    if (has_bad_weight_) return errors::kScoresNotDouble;
+    return window_;
 }
 
 void Sorting::take(const ValueRef& value, Window window, bool descending) {
@@ -133,28 +152,23 @@ void Sorting::gather(const ValueRef& value) {
     });
 }
 
-Result<bool> Sorting::weigh_by_number(Context& cx, const SortRequest& request) {
-    bool good = true;
-    const auto weigh = [&good, logged = cx.args.logged()](Item& item, Bytes text) {
-        const auto number = number_of(text, logged);
-        item.weight.number = number.value_or(0);
-        good = good && number;
-    };
-    if (!request.by) {
-        for (Item& item : items_) weigh(item, item.element->bytes());
-        return good;
-    }
-    KEEL_TRY(look_up(cx, {&*request.by, 1}, items_, [&](Item& item, std::optional<Bytes> found) {
+void Sorting::weigh(Item& item, Bytes text, bool is_logged) {
+    const auto number = number_of(text, is_logged);
+    item.weight.number = number.value_or(0);
+    has_bad_weight_ = has_bad_weight_ || !number;
+}
+
+Status Sorting::weigh_by_number(Context& cx, const SortRequest& request) {
+    return look_up(cx, {&*request.by, 1}, items_, [&](Item& item, std::optional<Bytes> found) {
         item.weight.number = 0;
-        if (found) weigh(item, scratch_.assign(*found));  // a NUL behind it
-    }));
-    return good;
+        if (found) weigh(item, scratch_.assign(*found), cx.args.logged());  // a NUL behind it
+    });
 }
 
 Status Sorting::weigh_by_text(Context& cx, const SortRequest& request) {
     const bool plain = request.destination || collates_by_bytes();
     const auto comparable = [&](const Text* text) { return plain ? text : texts_.add_collated(*text); };
-    if (!request.by || request.unordered) {
+    if (request.unordered) {
         for (Item& item : items_) item.weight.text = comparable(item.element);
         return {};
     }

@@ -51,17 +51,25 @@ class Sorting {
     // be converted into double" if a weight is no number.
     Result<std::span<Item>> run(Context& cx, const SortRequest& request, const ValueRef& value);
 
+    // The same in steps, for a request without BY: the result is in sorted(). `request` must live as long.
+    Steps sort_by_elements(const SortRequest& request, ValueRef value, bool is_logged);
+    [[nodiscard]] Result<std::span<Item>> sorted() const;
+
     [[nodiscard]] TextPool& texts() { return texts_; }
 
   private:
     void take(const ValueRef& value, Window window, bool descending);
     void gather(const ValueRef& value);
-    Result<bool> weigh_by_number(Context& cx, const SortRequest& request);
+    Steps put_in_order(const SortRequest& request, const ValueRef& value);
+    void weigh(Item& item, Bytes text, bool is_logged);
+    Status weigh_by_number(Context& cx, const SortRequest& request);
     Status weigh_by_text(Context& cx, const SortRequest& request);
     void add(Bytes element) { items_.push_back({{.text = nullptr}, texts_.add(element)}); }
 
     TextPool texts_;
     std::vector<Item> items_;
+    std::span<Item> window_;
+    bool has_bad_weight_ = false;
     std::string scratch_;
 };
 

@@ -3,7 +3,13 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set in order, or what they stand for.
 //
 // BY and GET read keys that the request does not name: the row says so with a key spec of which nothing is known.
+#include <clocale>
+#include <string>
+
+#include "conf/settings/encodings.h"
+#include "datatypes/command/precomputation.h"
 #include "datatypes/command/request_budget.h"
+#include "datatypes/core/owned_value.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/generic/sort.h"
 #include "datatypes/keyspace/slot.h"
@@ -61,10 +67,9 @@ Status read_limit(Args& args, SortRequest& out) {
     return args.checked();
 }
 
-Result<SortRequest> read_request(Context& cx, Dialect dialect) {
+Result<SortRequest> read_request(Context& cx, Dialect dialect, const KeyAccess& access) {
     SortRequest out;
     Args& args = cx.args;
-    const KeyAccess access = cx.key_access();
     while (args.more()) {
         if (args.accept("ASC")) {
             out.descending = false;
@@ -140,20 +145,20 @@ Result<std::vector<Bytes>> results(Context& cx, const SortRequest& request, std:
     return out;
 }
 
-void store(Context& cx, const Key& destination, std::span<const Bytes> elements) {
+// Takes over `list`, unless `count` is 0.
+void store(Context& cx, const Key& destination, const ValueRef& list, std::size_t count) {
     Entry* existing = cx.write(destination);
-    if (!elements.empty()) {
-        const ValueRef list = type_ops(Type::list).make(elements, cx.settings.encodings);
+    if (count != 0) {
         cx.overwrites(destination, existing, Type::list);
         cx.db().put(destination, existing, list, kNoDeadline);
         if (existing == nullptr) cx.appeared(destination.text);
         cx.changed(destination.text, events::kSortStore);
-        cx.effects.count(elements.size() - 1);
+        cx.effects.count(count - 1);
     } else if (existing != nullptr) {
         cx.db().erase(destination, existing, cx.keyspace.lazy_overwrite);
         cx.changed(destination.text, events::kDel);
     }
-    cx.reply().integer(static_cast<std::int64_t>(elements.size()));
+    cx.reply().integer(static_cast<std::int64_t>(count));
 }
 
 // Propagates the stored list instead of the command.
@@ -168,12 +173,86 @@ void replicate_sorted(Context& cx, Bytes destination, std::span<const Bytes> ele
     }
 }
 
+// A SORT without BY and GET, which reads no other key.
+class PlainSort final : public Precomputation {
+  public:
+    PlainSort(const Context& cx, SortRequest request, const ValueRef& value)
+        : request_(std::move(request)),
+          value_(value),
+          encodings_(cx.settings.encodings),
+          is_logged_(cx.args.logged()),
+          reply_(cx) {
+        if (request_.destination) request_.destination = Bytes{};  // the arguments end before the steps
+    }
+
+    Steps compute() override {
+        constexpr std::size_t kItemsPerStep = 256;
+        locale_ = std::setlocale(LC_COLLATE, nullptr);
+        KEEL_AWAIT(sorting_.sort_by_elements(request_, value_, is_logged_));
+        const std::span<Item> items = sorting_.sorted().value_or(std::span<Item>{});
+        KEEL_AWAIT(for_parts(items.size(), kItemsPerStep, [this, items](std::size_t from, std::size_t to) {
+            put_out(items.subspan(from, to - from));
+        }));
+    }
+
+    // False after CONFIG SET locale-collate.
+    [[nodiscard]] bool has_current_locale() const { return locale_ == std::setlocale(LC_COLLATE, nullptr); }
+
+    Status answer(Context& cx, std::optional<Bytes> destination) {
+        KEEL_TRY(const std::span<Item> items, sorting_.sorted());
+        if (destination) {
+            store(cx, Key{*destination}, list_.release(), items.size());
+        } else {
+            cx.reply().array(items.size());
+            reply_.send(cx.reply());
+        }
+        return {};
+    }
+
+  private:
+    void put_out(std::span<const Item> items) {
+        for (const Item& item : items) prefetch(item.element);
+        if (!request_.destination) {
+            for (const Item& item : items) reply_.reply().bulk(item.element->bytes());
+            return;
+        }
+        if (items.empty()) return;
+        elements_.clear();
+        for (const Item& item : items) elements_.push_back(item.element->bytes());
+        const TypeOps& ops = type_ops(Type::list);
+        const bool is_first = list_.get().payload == nullptr;
+        list_.adopt(is_first ? ops.make(elements_, encodings_) : ops.append(list_.get(), elements_, encodings_));
+    }
+
+    SortRequest request_;
+    const ValueRef value_;
+    const Encodings encodings_;
+    const bool is_logged_;
+    std::string locale_;
+    Sorting sorting_;
+    std::vector<Bytes> elements_;
+    PrecomputedReply reply_;
+    OwnedValue list_;
+};
+
+template <Dialect kDialect>
+std::unique_ptr<Precomputation> plan_sort(Context& cx, PrecomputationInputs& inputs) {
+    const Entry* const entry = inputs.read(cx.next_key());
+    Result<SortRequest> request = read_request(cx, kDialect, KeyAccess{nullptr});  // the handler reports denials
+    if (entry == nullptr || !request || request->by || !request->gets.empty()) return nullptr;
+    const TypeOps& ops = type_ops(entry->type());
+    if (ops.each_in_steps == nullptr || ops.count(entry->value()) < kPrecomputedElements) return nullptr;
+    return std::make_unique<PlainSort>(cx, std::move(*request), entry->value());
+}
+
 Status answer(Context& cx, Dialect dialect) {
     const Key key = cx.next_key();
-    KEEL_TRY(const SortRequest request, read_request(cx, dialect));
+    KEEL_TRY(const SortRequest request, read_request(cx, dialect, cx.key_access()));
 
     const Entry* entry = cx.read(key);
     if (entry != nullptr && type_ops(entry->type()).each == nullptr) return errors::kWrongType;
+    if (const auto precomputed = take_precomputed<PlainSort>(cx); precomputed && precomputed->has_current_locale())
+        return precomputed->answer(cx, request.destination);
     Sorting sorting;
     std::span<Item> items;
     if (entry != nullptr) {
@@ -182,7 +261,8 @@ Status answer(Context& cx, Dialect dialect) {
 
     if (!request.destination) return show(cx, request, items);
     KEEL_TRY(const std::vector<Bytes> elements, results(cx, request, items, sorting.texts()));
-    store(cx, Key{*request.destination}, elements);
+    const ValueRef list = elements.empty() ? ValueRef{} : type_ops(Type::list).make(elements, cx.settings.encodings);
+    store(cx, Key{*request.destination}, list, elements.size());
     // In Redis and Valkey, the order of elements with equal text weights is unspecified.
     if (request.alpha && request.by && !request.unordered && !elements.empty() && cx.effects.heard())
         replicate_sorted(cx, *request.destination, elements);
@@ -224,6 +304,7 @@ constexpr CommandSpec kSortRows[] = {
      .keys = kRead +
              one_key(Use::ow | Use::update, 0).noted("the key of STORE, which may stand anywhere among the options"),
      .find_keys = keys_of_sort,
+     .precompute = plan_sort<Dialect::may_store>,
      .since = "1.0.0",
      .complexity = kComplexity,
      .summary = "Sorts the elements of a list, set or sorted set, and returns or stores them.",
@@ -237,6 +318,7 @@ constexpr CommandSpec kSortRows[] = {
      .categories = kSorted,
      .keys = kRead,
      .find_keys = keys_of_sort_ro,
+     .precompute = plan_sort<Dialect::read_only>,
      .since = "7.0.0",
      .complexity = kComplexity,
      .summary = "Sorts and returns the elements of a list, set or sorted set. Read-only variant of SORT.",

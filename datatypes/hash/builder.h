@@ -25,6 +25,12 @@ class FieldTableBuilder {
         if (field->has_deadline()) table_->enlist(field);
         fields_.add(field, hash_bytes(name));
     }
+    // For a caller that works in steps: first, between two of them, and before finish().
+    void reserve(std::size_t fields) { fields_.reserve(fields); }
+    Steps make_room() { return fields_.is_nearly_full() ? flush() : Steps{}; }
+    Steps flush() {
+        return repeat_in_steps([this] { return fields_.flush_step(); });
+    }
     // Null if a name was added twice.
     [[nodiscard]] std::unique_ptr<FieldTable> finish() {
         fields_.flush();

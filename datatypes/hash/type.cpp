@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // What the rest of the server may ask of a hash (datatypes/core/type.h).
+#include "datatypes/core/owned_value.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/hash/builder.h"
 #include "datatypes/hash/hash.h"
@@ -19,17 +20,25 @@ Bytes encoding_name(const ValueRef& value) {
     return "hashtable";
 }
 
-ValueRef clone(const ValueRef& value) {
-    ValueRef out{.type = Type::hash, .form = value.form};
-    const HashView hash{value};
-    if (hash.form() != Form::table) {
-        out.payload = Listpack::copy_of(hash.list().bytes()).release();
-        return out;
+Steps clone_table(const Table<FieldTraits>& fields, OwnedValue& copy) {
+    FieldTableBuilder builder;
+    builder.reserve(fields.size());
+    const auto add = [&builder](const Field* field) { builder.add(field->name(), field->value(), field->deadline()); };
+    for (std::uint64_t segment = 0; segment < fields.segments(); ++segment) {
+        fields.each_of(segment, add);
+        KEEL_AWAIT(builder.make_room());
+        co_await kEndOfStep;
     }
-    FieldTableBuilder copy;
-    hash.table().fields().each([&](const Field* field) { copy.add(field->name(), field->value(), field->deadline()); });
-    out.payload = copy.finish().release();
-    return out;
+    KEEL_AWAIT(builder.flush());
+    copy.adopt(
+        {.type = Type::hash, .form = static_cast<std::uint8_t>(Form::table), .payload = builder.finish().release()});
+}
+
+Steps clone_in_steps(const ValueRef& value, OwnedValue& copy) {
+    const HashView hash{value};
+    if (hash.form() == Form::table) return clone_table(hash.table().fields(), copy);
+    copy.adopt({.type = Type::hash, .form = value.form, .payload = Listpack::copy_of(hash.list().bytes()).release()});
+    return {};
 }
 
 void destroy(const ValueRef& value) noexcept {
@@ -98,7 +107,7 @@ const TypeOps kOps{
     .type = Type::hash,
     .name = "hash",
     .encoding_name = encoding_name,
-    .clone = clone,
+    .clone = clone_at_once,
     .destroy = destroy,
     .memory = memory,
     .free_effort = free_effort,
@@ -113,6 +122,7 @@ const TypeOps kOps{
     .reorder_members = reorder_table<FieldTraits>,
     .next_deadline = next_deadline,
     .remove_due = remove_due,
+    .clone_in_steps = clone_in_steps,
 };
 
 }  // namespace keel::hash

@@ -60,7 +60,8 @@ bool ReadViews::prepare_write(Bytes key, std::uint64_t hash) {
     if (found == pins_.end()) return true;
     const auto self = shared_from_this();
     for (ValuePin* const holder : std::vector{found->second.holders}) holder->hurry();
-    return !is_pinned(entry->value().payload) || wait();
+    const auto left = pins_.find(entry->value().payload);
+    return left == pins_.end() || std::ranges::none_of(left->second.holders, &ValuePin::delays_writers) || wait();
 }
 
 bool ReadViews::adopt(const ValueRef& value) {

@@ -104,6 +104,8 @@ class ValuePin {
     virtual void hurry() = 0;
     // A writer cannot wait: read the rest now, and unpin().
     virtual void finish() = 0;
+    // False if finish() is cheap enough for writers not to wait.
+    [[nodiscard]] virtual bool delays_writers() const { return true; }
 
   protected:
     ValuePin() = default;

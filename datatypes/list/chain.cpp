@@ -17,16 +17,16 @@ Chain::~Chain() {
     if (ring_ != nullptr) small_heap().free(ring_, slots_ * sizeof(Node));
 }
 
-Chain* Chain::clone() const {
-    auto* out = new Chain;
-    out->resize(std::max(size_, kLeastSlots));
-    for (std::size_t i = 0; i < size_; ++i) {
-        out->ring_[i] = list::clone((*this)[i]);
-        out->node_bytes += list::memory_bytes(out->ring_[i]);
-    }
-    out->size_ = size_;
-    out->elements = elements;
-    return out;
+Steps Chain::copy_from(const Chain& other) {
+    constexpr std::size_t kNodesPerStep = 4;
+    resize(std::max(other.size_, kLeastSlots));
+    elements = other.elements;
+    return for_parts(other.size_, kNodesPerStep, [this, &other](std::size_t, std::size_t to) {
+        for (; size_ < to; ++size_) {
+            ring_[size_] = list::clone(other[size_]);
+            node_bytes += list::memory_bytes(ring_[size_]);
+        }
+    });
 }
 
 std::size_t Chain::memory_bytes() const {

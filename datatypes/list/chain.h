@@ -15,6 +15,7 @@
 
 #include <cstddef>
 
+#include "datatypes/core/steps.h"
 #include "datatypes/list/node.h"
 
 namespace keel::list {
@@ -25,7 +26,8 @@ class Chain {
     ~Chain();
     Chain(const Chain&) = delete;
     Chain& operator=(const Chain&) = delete;
-    [[nodiscard]] Chain* clone() const;
+    // Fills an empty chain with copies of the nodes of another.
+    Steps copy_from(const Chain& other);
 
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] Node& operator[](std::size_t at) { return ring_[slot(at)]; }

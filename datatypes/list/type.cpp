@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/settings/encodings.h"
+#include "datatypes/core/owned_value.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/entry.h"
 #include "datatypes/list/families.h"
@@ -21,13 +22,12 @@ const Chain& chain_of(const ValueRef& value) { return *static_cast<const Chain*>
 
 Bytes encoding_name(const ValueRef& value) { return is_chain(value) ? "quicklist" : "listpack"; }
 
-ValueRef clone(const ValueRef& value) {
+Steps clone_in_steps(const ValueRef& value, OwnedValue& copy) {
+    auto* const chain = is_chain(value) ? new Chain : nullptr;
     ValueRef out = value;
-    if (is_chain(value))
-        out.payload = chain_of(value).clone();
-    else
-        out.payload = Listpack::copy_of(ListpackView{value.payload}.bytes()).release();
-    return out;
+    out.payload = chain != nullptr ? chain : Listpack::copy_of(ListpackView{value.payload}.bytes()).release();
+    copy.adopt(out);
+    return chain != nullptr ? chain->copy_from(chain_of(value)) : Steps{};
 }
 
 void destroy(const ValueRef& value) noexcept {
@@ -73,6 +73,17 @@ void each(const ValueRef& value, MemberVisitor visit) {
     view(value).visit(0, [&](const ListpackItem& item) { return visit(item.as_text(scratch), 1); });
 }
 
+Steps each_in_steps(const ValueRef& value, MemberVisitor visit) {
+    if (!is_chain(value)) {
+        each(value, visit);
+        return {};
+    }
+    return List::visit_in_steps(view(value), 0, count(value), [visit](const ListpackItem& item) {
+        std::array<char, 24> scratch;
+        visit(item.as_text(scratch), 1);
+    });
+}
+
 void walk(const ValueRef& value, std::size_t skip, bool backwards, MemberVisitor visit) {
     const List list = view(value);
     if (skip >= list.count()) return;
@@ -88,6 +99,12 @@ ValueRef make(std::span<const Bytes> members, const Encodings& settings) {
     return List{Limits{settings}, End::tail, members}.value();
 }
 
+ValueRef append(const ValueRef& value, std::span<const Bytes> members, const Encodings& settings) {
+    List list{value, Limits{settings}};
+    list.push(End::tail, members);
+    return list.value();
+}
+
 }  // namespace
 
 std::optional<ChainFigures> chain_figures(const ValueRef& value) {
@@ -101,7 +118,7 @@ std::optional<ChainFigures> chain_figures(const ValueRef& value) {
 const TypeOps kOps = {.type = Type::list,
                       .name = "list",
                       .encoding_name = encoding_name,
-                      .clone = clone,
+                      .clone = clone_at_once,
                       .destroy = destroy,
                       .memory = memory,
                       .free_effort = free_effort,
@@ -113,6 +130,9 @@ const TypeOps kOps = {.type = Type::list,
                       .count = count,
                       .each = each,
                       .walk = walk,
-                      .make = make};
+                      .make = make,
+                      .append = append,
+                      .clone_in_steps = clone_in_steps,
+                      .each_in_steps = each_in_steps};
 
 }  // namespace keel::list

@@ -21,6 +21,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "datatypes/command/precomputation.h"
 #include "datatypes/encodings/listpack_index.h"
 #include "datatypes/set/access.h"
 #include "datatypes/set/builder.h"
@@ -50,14 +51,24 @@ bool fewer_members(const SetView& a, const SetView& b) { return a.count() < b.co
 bool more_members(const SetView& a, const SetView& b) { return b.count() < a.count(); }
 
 // The sets at the next `keys` words; a key that is not there is a set without members.
-Result<Sources> read_sources(Context& cx, std::size_t keys) {
+Result<Sources> read_sources(Context& cx, std::size_t keys, KeyReader read) {
     Sources sources;
     sources.reserve(keys);
     for (; keys != 0; --keys) {
-        KEEL_TRY(const SetView set, read_set(cx, cx.next_key()));
-        sources.emplace_back(set, sources.size());
+        const Entry* const entry = read(cx.next_key());
+        KEEL_TRY(expect_type(entry, Type::set));
+        sources.emplace_back(entry == nullptr ? SetView{} : SetView{entry->value()}, sources.size());
     }
     return sources;
+}
+
+Result<Sources> read_sources(Context& cx, std::size_t keys) {
+    return read_sources(cx, keys, [&cx](const Key& key) { return cx.read(key); });
+}
+
+std::size_t total_count(std::span<const Source> sets) {
+    return std::accumulate(sets.begin(), sets.end(), std::size_t{0},
+                           [](std::size_t n, const SetView& set) { return n + set.count(); });
 }
 
 bool any_has(std::span<const Source> sets, const Member& member) {
@@ -67,18 +78,10 @@ bool any_has(std::span<const Source> sets, const Member& member) {
 // The members of `set` that none of the others has, until `visit` returns false; `others` in the order in which they
 // are asked.
 template <typename F>
-bool each_without(const SetView& set, std::span<const Source> others, F&& visit) {
-    if (others.empty()) return set.each([&visit](const Member& member) -> bool { return visit(member); });
+bool each_without(const SetView& set, Segments part, std::span<const Source> others, F&& visit) {
+    if (others.empty()) return set.each([&visit](const Member& member) -> bool { return visit(member); }, part);
     return set.each_looked_up_in(
-        others.front(), [&](const Member& member) -> bool { return any_has(others, member) || visit(member); });
-}
-
-// The union, made by adding every member of every set.
-Set join(std::span<const Source> sets, const Limits& limits) {
-    Set joined;
-    for (const SetView& set : sets)
-        set.each_looked_up_in(joined.view(), [&](const Member& member) { return joined.add(member, limits), true; });
-    return joined;
+        others.front(), [&](const Member& member) -> bool { return any_has(others, member) || visit(member); }, part);
 }
 
 bool all_intsets(const Sources& sources) {
@@ -93,33 +96,44 @@ Integers filter_first(const Sources& sources, Keep keep) {
     return values;
 }
 
-// ---- The walks: visit(const Member&) for each member of the result, until it returns false ----
+// ---- The walks ----
 //
+// A walk makes passes(), each over the members of source(pass). run() does a part of one pass: it calls
+// visit(const Member&) for members of the result, until that returns false. max_count() bounds the size of the result.
 // integers() returns the whole result instead, if all sets are intsets and merging them costs less.
 
-struct Intersection {
+class Intersection {
+  public:
     static std::optional<Integers> integers(Sources& sources) {
         if (!all_intsets(sources)) return std::nullopt;
         std::sort(sources.begin(), sources.end(), fewer_members);
         return filter_first(sources, Keep::present);
     }
 
-    template <typename F>
-    static void each(Sources& sources, const Limits&, F&& visit) {
+    Intersection(Sources& sources, const Limits&) : sources_(sources) {
         std::sort(sources.begin(), sources.end(), fewer_members);
-        const std::span<const Source> others = std::span{sources}.subspan(1);
-        sources.front().each_looked_up_in(
-            others.empty() ? SetView{} : SetView{others.front()}, [&](const Member& member) -> bool {
-                const bool in_all =
-                    std::all_of(others.begin(), others.end(), [&](const Source& set) { return set.contains(member); });
-                return !in_all || visit(member);
-            });
     }
+    [[nodiscard]] static std::size_t passes() { return 1; }
+    [[nodiscard]] const SetView& source(std::size_t) const { return sources_.front(); }
+    [[nodiscard]] std::size_t max_count() const { return sources_.front().count(); }
+
+    template <typename F>
+    bool run(std::size_t, Segments part, F&& visit) {
+        const std::span<const Source> others = sources_.subspan(1);
+        const auto visit_common = [&](const Member& member) -> bool {
+            const auto has_member = [&member](const Source& set) { return set.contains(member); };
+            return !std::all_of(others.begin(), others.end(), has_member) || visit(member);
+        };
+        return sources_.front().each_looked_up_in(others.empty() ? SetView{} : SetView{others.front()}, visit_common,
+                                                  part);
+    }
+
+  private:
+    std::span<const Source> sources_;
 };
 
-struct Union {
-    static constexpr std::size_t kFewSets = 4;
-
+class Union {
+  public:
     static std::optional<Integers> integers(Sources& sources) {
         constexpr std::size_t kMaxMerged = 16;  // each merge copies the result so far
         if (sources.size() > kMaxMerged || !all_intsets(sources)) return std::nullopt;
@@ -128,59 +142,161 @@ struct Union {
         return values;
     }
 
-    template <typename F>
-    static void each(Sources& sources, const Limits& limits, F&& visit) {
+    Union(Sources& sources, const Limits& limits) : sources_(sources), limits_(limits) {
+        constexpr std::size_t kFewSets = 4;
         std::sort(sources.begin(), sources.end(), more_members);
-        if (sources.size() > kFewSets) return each_of_many(sources, limits, visit);
-        for (std::size_t i = 0; i < sources.size(); ++i) {
-            if (!each_without(sources[i], std::span{sources}.first(i), visit)) return;
-        }
+        if (sources.size() > kFewSets) seen.emplace();
     }
+    [[nodiscard]] std::size_t passes() const { return sources_.size(); }
+    [[nodiscard]] const SetView& source(std::size_t pass) const { return sources_[pass]; }
+    [[nodiscard]] std::size_t max_count() const { return total_count(sources_); }
+
+    template <typename F>
+    bool run(std::size_t pass, Segments part, F&& visit) {
+        if (!seen) return each_without(sources_[pass], part, sources_.first(pass), visit);
+        const auto visit_new = [&](const Member& member) { return !seen->add(member, limits_) || visit(member); };
+        return sources_[pass].each_looked_up_in(seen->view(), visit_new, part);
+    }
+
+    std::optional<Set> seen;  // of many sets: the result so far
 
   private:
-    template <typename F>
-    static void each_of_many(const Sources& sources, const Limits& limits, F&& visit) {
-        Set seen;
-        for (const SetView& set : sources) {
-            const auto visit_new = [&](const Member& member) { return !seen.add(member, limits) || visit(member); };
-            if (!set.each_looked_up_in(seen.view(), visit_new)) return;
-        }
-    }
+    std::span<const Source> sources_;
+    Limits limits_;
 };
 
-struct Difference {
+// With `joined_`, the first passes fill it with the members of the other sets.
+class Difference {
+  public:
     static std::optional<Integers> integers(Sources& sources) {
         constexpr std::size_t kMaxFiltered = 16;  // each filter passes over the result so far
         if (sources.size() > kMaxFiltered || !all_intsets(sources)) return std::nullopt;
         return filter_first(sources, Keep::absent);
     }
 
+    Difference(Sources& sources, const Limits& limits)
+        : first_(sources.front()), others_(std::span{sources}.subspan(1)), limits_(limits) {
+        if (std::ranges::any_of(others_, [this](const SetView& set) { return set.is(first_); })) first_ = {};
+        std::sort(sources.begin() + 1, sources.end(), more_members);
+        if (joining_pays()) joined_.emplace();
+    }
+    [[nodiscard]] std::size_t passes() const { return joined_ ? others_.size() + 1 : 1; }
+    [[nodiscard]] const SetView& source(std::size_t pass) const { return pass + 1 < passes() ? others_[pass] : first_; }
+    [[nodiscard]] std::size_t max_count() const { return first_.count(); }
+
     template <typename F>
-    static void each(Sources& sources, const Limits& limits, F&& visit) {
-        const SetView first = sources.front();
-        const std::span<Source> others = std::span{sources}.subspan(1);
-        if (std::any_of(others.begin(), others.end(), [&first](const SetView& set) { return set.is(first); })) return;
-        std::sort(others.begin(), others.end(), more_members);
-        if (joining_pays(first, others)) {
-            const Set joined = join(others, limits);
-            each_without(first, std::array{Source{joined.view(), 0}}, visit);
-        } else {
-            each_without(first, others, visit);
-        }
+    bool run(std::size_t pass, Segments part, F&& visit) {
+        if (!joined_) return each_without(first_, part, others_, visit);
+        if (pass == others_.size()) return each_without(first_, part, std::array{Source{joined_->view(), 0}}, visit);
+        const auto join = [this](const Member& member) { return joined_->add(member, limits_), true; };
+        return others_[pass].each_looked_up_in(joined_->view(), join, part);
     }
 
   private:
     // Whether one look-up for each member, and making what it looks into, is less than a look-up in every set.
-    static bool joining_pays(const SetView& first, std::span<const Source> others) {
+    [[nodiscard]] bool joining_pays() const {
         constexpr std::size_t kAddingCosts = 4;  // look-ups
-        if (others.size() < 2) return false;
-        const std::size_t members = std::accumulate(others.begin(), others.end(), std::size_t{0},
-                                                    [](std::size_t n, const SetView& set) { return n + set.count(); });
-        return first.count() / kAddingCosts * (others.size() - 1) > members;
+        return others_.size() >= 2 && first_.count() / kAddingCosts * (others_.size() - 1) > total_count(others_);
     }
+
+    SetView first_;
+    std::span<const Source> others_;
+    Limits limits_;
+    std::optional<Set> joined_;
 };
 
+template <class Walk, typename F>
+void walk_at_once(Walk& walk, F&& visit) {
+    for (std::size_t pass = 0; pass < walk.passes() && walk.run(pass, {}, visit);) ++pass;
+}
+
+// Collects the result of a walk as a set.
+template <class Walk>
+class ResultBuilder {
+  public:
+    ResultBuilder(Walk& walk, const Limits& limits)
+        : walk_(walk), builder_(limits, kIsUnion ? walk.source(0).count() : 0) {
+        builder_.expect_at_most(walk.max_count());
+    }
+    void add(const Member& member) {
+        if (own_set() == nullptr) builder_.add(member);
+    }
+    Steps make_room() { return builder_.make_room(); }
+    Steps flush() { return builder_.flush(); }
+    Set finish() { return own_set() != nullptr ? std::move(*own_set()) : std::move(builder_).finish(); }
+
+  private:
+    static constexpr bool kIsUnion = std::is_same_v<Walk, Union>;
+
+    // Null unless the walk builds the result itself.
+    Set* own_set() {
+        if constexpr (kIsUnion) {
+            if (walk_.seen) return &*walk_.seen;
+        }
+        return nullptr;
+    }
+
+    Walk& walk_;
+    SetBuilder builder_;
+};
+
+enum class Goal : std::uint8_t { reply, store, count };
+
+// A walk in steps.
+template <class Walk>
+class Combination final : public Precomputation {
+  public:
+    Combination(const Context& cx, Sources sources, Goal goal)
+        : sources_(std::move(sources)), walk_(sources_, Limits{cx.settings}) {
+        if (goal == Goal::reply) reply.emplace(cx);
+        if (goal == Goal::store) result.emplace(walk_, Limits{cx.settings});
+    }
+
+    // An upper bound of the lookups.
+    [[nodiscard]] std::size_t work() const { return walk_.max_count() * (walk_.passes() == 1 ? sources_.size() : 1); }
+
+    Steps compute() override {
+        const auto take = [this](const Member& member) {
+            ++count;
+            if (result) result->add(member);
+            if (reply) member.write_to(reply->reply());
+            return true;
+        };
+        for (std::size_t pass = 0; pass < walk_.passes(); ++pass) {
+            for (std::uint64_t from = 0; from < walk_.source(pass).segments(); from += kSegmentsPerStep) {
+                walk_.run(pass, {from, from + kSegmentsPerStep}, take);
+                if (result) KEEL_AWAIT(result->make_room());
+                co_await kEndOfStep;
+            }
+        }
+        if (result) KEEL_AWAIT(result->flush());
+    }
+
+  private:
+    Sources sources_;
+    Walk walk_;
+
+  public:
+    std::size_t count = 0;
+    std::optional<PrecomputedReply> reply;
+    std::optional<ResultBuilder<Walk>> result;
+};
+
+template <class Walk>
+std::unique_ptr<Precomputation> plan_walk(Context& cx, PrecomputationInputs& inputs, std::size_t keys, Goal goal) {
+    Result<Sources> sources = read_sources(cx, keys, [&inputs](const Key& key) { return inputs.read(key); });
+    if (!sources || all_intsets(*sources)) return nullptr;
+    auto combination = std::make_unique<Combination<Walk>>(cx, std::move(*sources), goal);
+    if (combination->work() < kPrecomputedElements) return nullptr;
+    return combination;
+}
+
 // ---- The commands ----
+
+template <class Walk>
+std::unique_ptr<Precomputation> plan_show(Context& cx, PrecomputationInputs& inputs) {
+    return plan_walk<Walk>(cx, inputs, cx.args.left(), Goal::reply);
+}
 
 // SINTER key [key ...], SUNION ..., SDIFF ...
 template <class Walk>
@@ -192,9 +308,15 @@ Status show(Context& cx) {
         for (const std::int64_t value : *values) out.bulk(value);
         return {};
     }
+    if (const auto precomputed = take_precomputed<Combination<Walk>>(cx)) {
+        cx.reply().set(precomputed->count);
+        precomputed->reply->send(cx.reply());
+        return {};
+    }
     std::size_t count = 0;
     DeferredLength length = cx.reply().deferred_set();
-    Walk::each(sources, Limits{cx.settings}, [&](const Member& member) {
+    Walk walk{sources, Limits{cx.settings}};
+    walk_at_once(walk, [&](const Member& member) {
         member.write_to(cx.reply());
         ++count;
         return true;
@@ -225,17 +347,20 @@ Set set_of(const Integers& values, const Limits& limits) {
 }
 
 template <class Walk>
-Set build_result(Sources& sources, const Limits& limits) {
+Set build_result(Context& cx, Sources& sources) {
+    const Limits limits{cx.settings};
     if (const auto values = Walk::integers(sources)) return set_of(*values, limits);
-    std::size_t min_count = 0;
-    if constexpr (std::is_same_v<Walk, Union>) {
-        std::sort(sources.begin(), sources.end(), more_members);
-        if (sources.size() > Union::kFewSets) return join(sources, limits);
-        min_count = sources.front().count();
-    }
-    SetBuilder result{limits, min_count};
-    Walk::each(sources, limits, [&result](const Member& member) { return result.add(member), true; });
-    return std::move(result).finish();
+    if (const auto precomputed = take_precomputed<Combination<Walk>>(cx)) return precomputed->result->finish();
+    Walk walk{sources, limits};
+    ResultBuilder<Walk> result{walk, limits};
+    walk_at_once(walk, [&result](const Member& member) { return result.add(member), true; });
+    return result.finish();
+}
+
+template <class Walk>
+std::unique_ptr<Precomputation> plan_store(Context& cx, PrecomputationInputs& inputs) {
+    cx.args.skip(1);
+    return plan_walk<Walk>(cx, inputs, cx.args.left(), Goal::store);
 }
 
 // SINTERSTORE destination key [key ...], SUNIONSTORE ..., SDIFFSTORE ...
@@ -243,7 +368,7 @@ template <class Walk>
 Status store(Context& cx, Event event) {
     const Key destination = cx.next_key();
     KEEL_TRY(Sources sources, read_sources(cx, cx.args.left()));
-    Set result = build_result<Walk>(sources, Limits{cx.settings});
+    Set result = build_result<Walk>(cx, sources);
     const std::size_t count = result.count();
     put_result(cx, destination, result, event);
     cx.reply().integer(static_cast<std::int64_t>(count));
@@ -266,23 +391,44 @@ Result<std::uint64_t> read_limit(Args& args, bool knows_approx) {
     return static_cast<std::uint64_t>(limit);
 }
 
+struct CountRequest {
+    std::size_t keys;
+    std::uint64_t limit;
+};
+
+// Leaves `args` at the first key.
+Result<CountRequest> read_count_request(Args& args, bool knows_approx) {
+    const auto keys = parse_integer(args.next<Bytes>()).value_or(0);
+    if (keys < 1) return errors::kNumkeysNotPositive;
+    if (static_cast<std::uint64_t>(keys) > args.left()) return errors::kNumkeysTooMany;
+    const std::size_t first_key = args.position();
+    args.skip(static_cast<std::size_t>(keys));
+    KEEL_TRY(const std::uint64_t limit, read_limit(args, knows_approx));
+    args.rewind(first_key);
+    return CountRequest{static_cast<std::size_t>(keys), limit};
+}
+
+template <class Walk>
+std::unique_ptr<Precomputation> plan_count(Context& cx, PrecomputationInputs& inputs) {
+    const Result<CountRequest> request = read_count_request(cx.args, std::is_same_v<Walk, Union>);
+    if (!request || request->limit != 0) return nullptr;  // with a LIMIT it usually ends early
+    return plan_walk<Walk>(cx, inputs, request->keys, Goal::count);
+}
+
 // SINTERCARD numkeys key [key ...] [LIMIT limit], SUNIONCARD ... [APPROX] [LIMIT limit], SDIFFCARD ... [LIMIT limit]
 template <class Walk>
 Status count_members(Context& cx) {
-    const auto keys = parse_integer(cx.args.next<Bytes>()).value_or(0);
-    if (keys < 1) return errors::kNumkeysNotPositive;
-    if (static_cast<std::uint64_t>(keys) > cx.args.left()) return errors::kNumkeysTooMany;
-    const std::size_t first_key = cx.args.position();
-    cx.args.skip(static_cast<std::size_t>(keys));
-    KEEL_TRY(const std::uint64_t limit, read_limit(cx.args, std::is_same_v<Walk, Union>));
-
-    cx.args.rewind(first_key);
-    KEEL_TRY(Sources sources, read_sources(cx, static_cast<std::size_t>(keys)));
+    KEEL_TRY(const CountRequest request, read_count_request(cx.args, std::is_same_v<Walk, Union>));
+    KEEL_TRY(Sources sources, read_sources(cx, request.keys));
     std::uint64_t count = 0;
-    if (const auto values = limit == 0 ? Walk::integers(sources) : std::nullopt)
+    if (const auto values = request.limit == 0 ? Walk::integers(sources) : std::nullopt) {
         count = values->size();
-    else
-        Walk::each(sources, Limits{cx.settings}, [&](const Member&) { return ++count != limit; });
+    } else if (const auto precomputed = take_precomputed<Combination<Walk>>(cx)) {
+        count = precomputed->count;
+    } else {
+        Walk walk{sources, Limits{cx.settings}};
+        walk_at_once(walk, [&](const Member&) { return ++count != request.limit; });
+    }
     cx.reply().integer(static_cast<std::int64_t>(count));
     return {};
 }
@@ -296,6 +442,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::readonly,
      .categories = Category::set,
      .keys = key_range(Use::read, 1, -1),
+     .precompute = plan_show<Intersection>,
      .group = Group::set,
      .since = "1.0.0",
      .complexity = "O(N*M) at worst, where N is the size of the smallest set and M the number of sets",
@@ -308,6 +455,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::set,
      .keys = one_key(Use::ow | Use::update) + key_range(Use::read, 2, -1),
+     .precompute = plan_store<Intersection>,
      .group = Group::set,
      .since = "1.0.0",
      .complexity = "O(N*M) at worst, where N is the size of the smallest set and M the number of sets",
@@ -319,6 +467,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::readonly,
      .categories = Category::set,
      .keys = counted_keys(Use::read, 1),
+     .precompute = plan_count<Intersection>,
      .group = Group::set,
      .since = "7.0.0",
      .complexity = "O(N*M) at worst, where N is the size of the smallest set and M the number of sets",
@@ -330,6 +479,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::readonly,
      .categories = Category::set,
      .keys = key_range(Use::read, 1, -1),
+     .precompute = plan_show<Union>,
      .group = Group::set,
      .since = "1.0.0",
      .complexity = "O(N) where N is the number of members of all sets together",
@@ -342,6 +492,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::set,
      .keys = one_key(Use::ow | Use::update) + key_range(Use::read, 2, -1),
+     .precompute = plan_store<Union>,
      .group = Group::set,
      .since = "1.0.0",
      .complexity = "O(N) where N is the number of members of all sets together",
@@ -353,6 +504,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::readonly,
      .categories = Category::set,
      .keys = counted_keys(Use::read, 1),
+     .precompute = plan_count<Union>,
      .group = Group::set,
      .since = "8.10.0",
      .complexity = "O(N) where N is the number of members of all sets together",
@@ -364,6 +516,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::readonly,
      .categories = Category::set,
      .keys = key_range(Use::read, 1, -1),
+     .precompute = plan_show<Difference>,
      .group = Group::set,
      .since = "1.0.0",
      .complexity = "O(N) where N is the number of members of all sets together",
@@ -376,6 +529,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::set,
      .keys = one_key(Use::ow | Use::update) + key_range(Use::read, 2, -1),
+     .precompute = plan_store<Difference>,
      .group = Group::set,
      .since = "1.0.0",
      .complexity = "O(N) where N is the number of members of all sets together",
@@ -387,6 +541,7 @@ constexpr CommandSpec kAlgebraRows[] = {
      .flags = Flag::readonly,
      .categories = Category::set,
      .keys = counted_keys(Use::read, 1),
+     .precompute = plan_count<Difference>,
      .group = Group::set,
      .since = "8.10.0",
      .complexity = "O(N) where N is the number of members of all sets together",

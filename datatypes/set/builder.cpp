@@ -6,12 +6,12 @@
 namespace keel::set {
 
 SetBuilder::SetBuilder(const Limits& limits, std::size_t min_count, Input input)
-    : limits_(limits), min_count_(min_count), input_(input) {
+    : limits_(limits), expected_count_(min_count), input_(input) {
     if (min_count > std::max(limits.integers, limits.packed)) set_.become_table();
 }
 
 SetBuilder::~SetBuilder() {
-    if (bulk_) bulk_->flush();
+    if (bulk_ && !is_finished_) bulk_->flush();
 }
 
 void SetBuilder::add(const Member& member) {
@@ -25,16 +25,20 @@ void SetBuilder::add(const Member& member) {
             bulk_.emplace(members->table_);
         else
             bulk_.emplace(members->table_, [members](StoredMember* repeated) { members->drop(repeated); });
-        bulk_->reserve(min_count_);
+        bulk_->reserve(expected_count_);
     }
     StoredMember* const stored = StoredMember::make(member.text());
     members->member_bytes_ += stored->allocated_bytes();
     bulk_->add(stored, member.hash());
 }
 
+Steps SetBuilder::flush() {
+    return bulk_ ? repeat_in_steps([this] { return bulk_->flush_step(); }) : Steps{};
+}
+
 Set SetBuilder::finish() && {
     if (bulk_) bulk_->flush();
-    bulk_.reset();
+    is_finished_ = true;
     return std::move(set_);
 }
 

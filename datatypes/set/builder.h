@@ -26,13 +26,19 @@ class SetBuilder {
     SetBuilder& operator=(const SetBuilder&) = delete;
     ~SetBuilder();
 
+    // An upper bound of the final size, which spares add() the growth of its buffers.
+    void expect_at_most(std::size_t count) { expected_count_ = count; }
     void add(const Member& member);
+    // For a caller that works in steps: between two of them, and before finish().
+    Steps make_room() { return bulk_ && bulk_->is_nearly_full() ? flush() : Steps{}; }
+    Steps flush();
     [[nodiscard]] Set finish() &&;
 
   private:
     Limits limits_;
-    std::size_t min_count_;
+    std::size_t expected_count_;
     Input input_;
+    bool is_finished_ = false;
     Set set_;
     std::optional<BulkInsert<MemberTraits>> bulk_;
 };

@@ -64,7 +64,7 @@ Bytes StoredMember::long_text() const noexcept {
 std::size_t StoredMember::allocated_bytes() const noexcept { return SmallHeap::usable(size()); }
 
 MemberTable::~MemberTable() {
-    each_staged(table_, [](Staged& one) { return StoredMember::release(one.stored), true; });
+    each_staged(table_, {}, [](Staged& one) { return StoredMember::release(one.stored), true; });
 }
 
 bool MemberTable::add(const Member& member) {

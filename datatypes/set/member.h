@@ -10,6 +10,7 @@
 //   2. The bytes of a StoredMember never change.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstdint>
@@ -118,11 +119,17 @@ struct Staged {
     std::uint64_t hash;  // for the stages to set and use
 };
 
-// Calls each stage(Staged&) in turn for every member of a table, until one returns false. Returns whether none did.
+// Consecutive segments of a table; by default all.
+struct Segments {
+    std::uint64_t from = 0;
+    std::uint64_t to = ~std::uint64_t{0};
+};
+
+// Calls each stage(Staged&) in turn for every member in those segments, until one returns false. Returns whether none did.
 // A stage runs several members behind the one before, so what that one prefetched has arrived. The member itself is
 // prefetched for the first stage.
 template <typename... Stages>
-bool each_staged(const Table<MemberTraits>& table, Stages&&... stages) {
+bool each_staged(const Table<MemberTraits>& table, Segments segments, Stages&&... stages) {
     constexpr std::size_t kGap = 12;
     constexpr std::size_t kDepth = kGap * sizeof...(Stages);
     std::array<Staged, std::bit_ceil(kDepth + 1)> ring{};
@@ -138,7 +145,8 @@ bool each_staged(const Table<MemberTraits>& table, Stages&&... stages) {
         };
         going = going && (run(stages) && ...);
     };
-    for (std::uint64_t i = 0; going && i < table.segments(); ++i) table.each_of(i, advance);
+    const std::uint64_t end = std::min(segments.to, table.segments());
+    for (std::uint64_t i = segments.from; going && i < end; ++i) table.each_of(i, advance);
     for (std::size_t i = 0; going && i < kDepth; ++i) advance(nullptr);
     return going;
 }

@@ -72,12 +72,14 @@ class SetView {
     [[nodiscard]] bool is(const SetView& other) const noexcept { return payload_ == other.payload_; }
 
     // visit(const Member&) for every member. If it returns a bool, false ends the walk. Says whether it was walked to
-    // its end.
+    // its end. `part` applies to a table.
     template <typename F>
-    bool each(F&& visit) const;
+    bool each(F&& visit, Segments part = {}) const;
     // The same for a visitor that returns a bool and looks each member up in `next`, whose memory is fetched ahead.
     template <typename F>
-    bool each_looked_up_in(const SetView& next, F&& visit) const;
+    bool each_looked_up_in(const SetView& next, F&& visit, Segments part = {}) const;
+    // A set that is no table has one.
+    [[nodiscard]] std::uint64_t segments() const noexcept { return form_ == Form::table ? table().segments() : 1; }
     // Some of the members: see Table::scan. A small set is shown whole, whatever the cursor.
     template <typename F>
     std::uint64_t scan(std::uint64_t cursor, F&& visit) const;
@@ -145,7 +147,7 @@ class Set {
 };
 
 template <typename F>
-bool SetView::each(F&& visit) const {
+bool SetView::each(F&& visit, Segments part) const {
     constexpr bool kMayEnd = std::is_same_v<std::invoke_result_t<F&, const Member&>, bool>;
     const auto show = [&visit](const Member& member) {
         if constexpr (kMayEnd)
@@ -167,19 +169,22 @@ bool SetView::each(F&& visit) const {
         }
         return true;
     }
-    return each_staged(table(), [&show](Staged& one) { return show(Member{one.stored->text()}); });
+    return each_staged(table(), part, [&show](Staged& one) { return show(Member{one.stored->text()}); });
 }
 
 template <typename F>
-bool SetView::each_looked_up_in(const SetView& next, F&& visit) const {
+bool SetView::each_looked_up_in(const SetView& next, F&& visit, Segments part) const {
     constexpr std::size_t kCachedMembers = 2048;  // a smaller table is in the cache after a few lookups
-    if (form_ != Form::table || next.form() != Form::table || next.count() <= kCachedMembers) return each(visit);
+    if (form_ != Form::table || next.form() != Form::table || next.count() <= kCachedMembers) return each(visit, part);
     const Table<MemberTraits>& other = next.table();
     return each_staged(
-        table(), [&](Staged& one) { return other.prefetch_directory(one.hash = hash_bytes(one.stored->text())), true; },
+        table(), part,
+        [&](Staged& one) { return other.prefetch_directory(one.hash = hash_bytes(one.stored->text())), true; },
         [&](Staged& one) { return other.prefetch_line(one.hash), true; },
         [&](Staged& one) { return other.prefetch_item(one.hash), true; },
-        [&](Staged& one) { return visit(Member{one.stored->text(), one.hash}); });
+        [&](Staged& one) {
+            return visit(Member{one.stored->text(), one.hash});
+        });
 }
 
 template <typename F>
@@ -235,6 +240,9 @@ void Set::pop(Random& random, F&& use) {
         members.remove(stored, member.hash());
     }
 }
+
+// Some hundred members.
+inline constexpr std::uint64_t kSegmentsPerStep = 8;
 
 // visit(Bytes member) for each member of a set in table form.
 template <typename F>

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "datatypes/core/owned_value.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/entry.h"
 #include "datatypes/set/builder.h"
@@ -18,20 +19,24 @@ Bytes encoding_name(const ValueRef& value) {
     return kNames[value.form];
 }
 
-ValueRef clone(const ValueRef& value) {
-    ValueRef copy{.type = Type::set, .form = value.form};
-    const SetView set{value};
-    switch (set.form()) {
-        case Form::integers: copy.payload = Intset::copy_of(set.integers().bytes()).release(); break;
-        case Form::packed: copy.payload = Listpack::copy_of(set.packed().bytes()).release(); break;
-        case Form::table: {
-            SetBuilder members{Limits::always_table(), set.count()};
-            set.each([&members](const Member& member) { members.add(member); });
-            copy = std::move(members).finish().release();
-            break;
-        }
+Steps clone_table(SetView set, OwnedValue& copy) {
+    SetBuilder members{Limits::always_table(), set.count()};
+    for (std::uint64_t from = 0; from < set.segments(); from += kSegmentsPerStep) {
+        set.each([&members](const Member& member) { members.add(member); }, {from, from + kSegmentsPerStep});
+        KEEL_AWAIT(members.make_room());
+        co_await kEndOfStep;
     }
-    return copy;
+    KEEL_AWAIT(members.flush());
+    copy.adopt(std::move(members).finish().release());
+}
+
+Steps clone_in_steps(const ValueRef& value, OwnedValue& copy) {
+    const SetView set{value};
+    if (set.form() == Form::table) return clone_table(set, copy);
+    void* const payload = set.form() == Form::integers ? Intset::copy_of(set.integers().bytes()).release()
+                                                       : Listpack::copy_of(set.packed().bytes()).release();
+    copy.adopt({.type = Type::set, .form = value.form, .payload = payload});
+    return {};
 }
 
 void destroy(const ValueRef& value) noexcept {
@@ -76,6 +81,13 @@ void each(const ValueRef& value, MemberVisitor visit) {
     SetView{value}.each([&visit](const Member& member) -> bool { return visit(member.text(), 1); });
 }
 
+Steps each_member_in_steps(const ValueRef& value, MemberVisitor visit) {
+    const SetView set{value};
+    return for_parts(set.segments(), kSegmentsPerStep, [set, visit](std::size_t from, std::size_t to) {
+        set.each([visit](const Member& member) { visit(member.text(), 1); }, {from, to});
+    });
+}
+
 bool find(const ValueRef& value, Bytes member, double* score) {
     if (!SetView{value}.has(Member{member})) return false;
     if (score != nullptr) *score = 1;
@@ -92,7 +104,7 @@ const TypeOps kOps{
     .type = Type::set,
     .name = "set",
     .encoding_name = encoding_name,
-    .clone = clone,
+    .clone = clone_at_once,
     .destroy = destroy,
     .memory = memory,
     .free_effort = free_effort,
@@ -106,6 +118,8 @@ const TypeOps kOps{
     .find = find,
     .member_table = member_table,
     .reorder_members = reorder_table<MemberTraits>,
+    .clone_in_steps = clone_in_steps,
+    .each_in_steps = each_member_in_steps,
 };
 
 }  // namespace keel::set

@@ -31,16 +31,19 @@ Stream::Stream(const Encodings& settings)
     : initial_idmp_limits_{static_cast<std::uint32_t>(settings.stream_idmp_duration_s),
                            static_cast<std::uint32_t>(settings.stream_idmp_max_entries)} {}
 
-Stream::Stream(const Stream& other)
-    : last_id(other.last_id),
-      max_deleted(other.max_deleted),
-      entries_added(other.entries_added),
-      length_(other.length_),
-      first_id_(other.first_id_),
-      initial_idmp_limits_(other.initial_idmp_limits_) {
-    for (const auto& [id, raw] : other.blocks_) add_block(id, Listpack::copy_of(ListpackView{raw}.bytes()).release());
+Steps Stream::copy_from(const Stream& other) {
+    last_id = other.last_id;
+    max_deleted = other.max_deleted;
+    entries_added = other.entries_added;
+    length_ = other.length_;
+    first_id_ = other.first_id_;
+    initial_idmp_limits_ = other.initial_idmp_limits_;
+    for (const auto& block : other.blocks_) {
+        add_block(block.first, Listpack::copy_of(ListpackView{block.second}.bytes()).release());
+        co_await kEndOfStep;
+    }
     if (other.producers != nullptr) producers = std::make_unique<Producers>(*other.producers);
-    if (other.groups_ == nullptr) return;
+    if (other.groups_ == nullptr) co_return;
     groups_ = std::make_unique<CountedGroups>();
     for (const auto& [name, group] : other.groups()) {
         const auto added =

@@ -53,9 +53,11 @@ class Stream {
     Stream() = default;
     // Takes its IDMP limits from stream-idmp-duration and stream-idmp-maxsize.
     explicit Stream(const Encodings& settings);
-    Stream(const Stream& other);
+    Stream(const Stream&) = delete;
     Stream& operator=(const Stream&) = delete;
     ~Stream();
+    // Makes a new stream a copy of another. Groups and producers are copied in one step.
+    Steps copy_from(const Stream& other);
 
     StreamId last_id{};
     StreamId max_deleted{};

@@ -3,6 +3,7 @@
 // What the rest of the server may ask of a stream.
 #include <fmt/core.h>
 
+#include "datatypes/core/owned_value.h"
 #include "datatypes/encodings/relocate.h"
 #include "datatypes/keyspace/entry.h"
 #include "datatypes/stream/families.h"
@@ -16,7 +17,11 @@ const Stream& of(const ValueRef& value) { return *static_cast<const Stream*>(val
 
 Bytes encoding_name(const ValueRef&) { return "stream"; }
 
-ValueRef clone(const ValueRef& value) { return {.type = Type::stream, .payload = new Stream{of(value)}}; }
+Steps clone_in_steps(const ValueRef& value, OwnedValue& copy) {
+    auto* const stream = new Stream;
+    copy.adopt({.type = Type::stream, .payload = stream});
+    return stream->copy_from(of(value));
+}
 
 void destroy(const ValueRef& value) noexcept { delete static_cast<Stream*>(value.payload); }
 
@@ -60,7 +65,7 @@ const TypeOps kOps{
     .type = Type::stream,
     .name = "stream",
     .encoding_name = encoding_name,
-    .clone = clone,
+    .clone = clone_at_once,
     .destroy = destroy,
     .memory = memory,
     .free_effort = free_effort,
@@ -70,6 +75,7 @@ const TypeOps kOps{
     .save = save,
     .load = load,
     .count = count,
+    .clone_in_steps = clone_in_steps,
 };
 
 }  // namespace keel::stream

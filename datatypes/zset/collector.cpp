@@ -2,29 +2,24 @@
 #include "datatypes/zset/collector.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <utility>
+
+#include "datatypes/core/sort_in_steps.h"
+#include "datatypes/encodings/bulk_insert.h"
 
 namespace keel::zset {
 
 namespace {
-
-// The score is copied so that sorting reads a member only to break a tie.
-struct SortKey {
-    double score;
-    Member* member;
-
-    explicit SortKey(Member* of) : score(of->score()), member(of) {}
-    bool operator<(const SortKey& other) const {
-        return score < other.score || (score == other.score && member->text() < other.member->text());
-    }
-};
-
-bool sorts_before(Member* a, Member* b) { return SortKey{a} < SortKey{b}; }
-
+constexpr std::size_t kMembersPerStep = 512;
 }  // namespace
 
 Collector::~Collector() {
+    if (keys_.size() == members_.size()) {  // members_ may be half rewritten by an unfinished sort
+        for (const SortKey& key : keys_) Member::release(key.member);
+        return;
+    }
     for (Member* member : members_) Member::release(member);
 }
 
@@ -35,32 +30,79 @@ Member* Collector::find_or_add(Bytes text, std::uint64_t hash, double score) {
     return nullptr;
 }
 
-std::span<Member* const> Collector::sorted() {
-    if (std::is_sorted(members_.begin(), members_.end(), sorts_before)) return members_;
-    if (std::is_sorted(members_.rbegin(), members_.rend(), sorts_before)) {
+Steps Collector::sort() {
+    if (members_.size() > kSortedAtOnce) return sort_many();
+    const auto is_before = [](Member* a, Member* b) { return SortKey{a} < SortKey{b}; };
+    if (std::is_sorted(members_.rbegin(), members_.rend(), is_before))
         std::reverse(members_.begin(), members_.end());
-        return members_;
-    }
-    std::vector<SortKey> keys(members_.begin(), members_.end());
-    std::sort(keys.begin(), keys.end());
-    std::transform(keys.begin(), keys.end(), members_.begin(), [](const SortKey& key) { return key.member; });
-    return members_;
+    else if (!std::is_sorted(members_.begin(), members_.end(), is_before))
+        std::sort(members_.begin(), members_.end(), is_before);
+    return {};
 }
 
+Steps Collector::sort_many() {
+    bool rises = true;
+    bool falls = true;
+    const auto compare_neighbors = [&](std::size_t from, std::size_t to) {
+        for (std::size_t i = from; i < to && (rises || falls); ++i)
+            (SortKey{members_[i]} < SortKey{members_[i + 1]} ? falls : rises) = false;
+    };
+    KEEL_AWAIT(for_parts(members_.size() - 1, kMembersPerStep, compare_neighbors));
+    if (rises) co_return;
+    const auto swap_ends = [this](std::size_t from, std::size_t to) {
+        for (std::size_t i = from; i < to; ++i) std::swap(members_[i], members_[members_.size() - 1 - i]);
+    };
+    Steps rest = falls ? for_parts(members_.size() / 2, kMembersPerStep, swap_ends) : sort_unordered();
+    KEEL_AWAIT(std::move(rest));
+}
+
+Steps Collector::sort_unordered() {
+    keys_.clear();
+    keys_.reserve(members_.size());
+    KEEL_AWAIT(for_parts(members_.size(), kMembersPerStep, [this](std::size_t from, std::size_t to) {
+        for (std::size_t i = from; i < to; ++i) keys_.emplace_back(members_[i]);
+    }));
+    KEEL_AWAIT(sort_in_steps(std::span{keys_}, 0, keys_.size(), std::less<>{}));
+    KEEL_AWAIT(for_parts(members_.size(), kMembersPerStep, [this](std::size_t from, std::size_t to) {
+        for (std::size_t i = from; i < to; ++i) members_[i] = keys_[i].member;
+    }));
+}
+
+Steps Collector::index() {
+    BulkInsert<MemberTraits> bulk{table_};
+    bulk.reserve(members_.size());
+    const auto flush_step = [&bulk] { return bulk.flush_step(); };
+    for (std::size_t from = 0; from < members_.size(); from += kMembersPerStep) {
+        for (Member* member : members().subspan(from, std::min(kMembersPerStep, members_.size() - from)))
+            bulk.add(member, hash_bytes(member->text()));
+        if (bulk.is_nearly_full()) KEEL_AWAIT(repeat_in_steps(flush_step));
+        co_await kEndOfStep;
+    }
+    KEEL_AWAIT(repeat_in_steps(flush_step));
+}
+
+Steps Collector::build_big() {
+    if (table_.empty()) KEEL_AWAIT(index());  // before sorting, while their order is that of memory
+    KEEL_AWAIT(sort());
+    KEEL_AWAIT(order_.build_in_steps(members_));
+}
+
+Steps Collector::build(Limits limits) { return is_small(limits) || !order_.empty() ? Steps{} : build_big(); }
+
 ZSet Collector::finish(Limits limits) && {
-    if (members_.size() <= limits.members && longest_ <= limits.member_bytes) {
+    if (is_small(limits)) {
+        sort().finish();
         ZSet small{limits};
-        for (const Member* member : sorted()) small.append(member->text(), member->score());
+        for (const Member* member : members_) small.append(member->text(), member->score());
         return small;
     }
+    build(limits).finish();
     auto big = std::make_unique<Big>();
-    if (table_.empty())
-        big->index(members_);  // before sorting, while their order is that of memory
-    else
-        big->table = std::move(table_);
-    big->order.build(sorted());
+    big->table = std::move(table_);
+    big->order = std::move(order_);
     big->member_bytes = member_bytes_;
     members_.clear();
+    keys_.clear();
     return ZSet{{.type = Type::zset, .form = static_cast<std::uint8_t>(Form::skiplist), .payload = big.release()},
                 limits};
 }

@@ -21,6 +21,8 @@ class Collector {
     Collector& operator=(const Collector&) = delete;
     ~Collector();
 
+    void reserve(std::size_t members) { members_.reserve(members); }
+
     // Adds a member that is not present.
     void add(Bytes text, double score) {
         member_bytes_ += Member::allocated_bytes_for(text);
@@ -34,14 +36,38 @@ class Collector {
     // The members that find_or_add() added.
     [[nodiscard]] const Table<MemberTraits>& table() const { return table_; }
 
-    // The members by score, then lexicographically.
-    [[nodiscard]] std::span<Member* const> sorted();
+    // Puts members() in the order of their scores, then lexicographically.
+    Steps sort();
+    [[nodiscard]] std::span<Member* const> members() const { return members_; }
+    // Does the long part of finish() ahead. No member may be added afterwards.
+    Steps build(Limits limits);
     // The sorted set, in the encoding that the limits select.
     [[nodiscard]] ZSet finish(Limits limits) &&;
 
   private:
+    // The score is copied so that sorting reads a member only to break a tie.
+    struct SortKey {
+        double score;
+        Member* member;
+
+        explicit SortKey(Member* of) : score(of->score()), member(of) {}
+        bool operator<(const SortKey& other) const {
+            return score < other.score || (score == other.score && member->text() < other.member->text());
+        }
+    };
+
+    [[nodiscard]] bool is_small(Limits limits) const {
+        return members_.size() <= limits.members && longest_ <= limits.member_bytes;
+    }
+    Steps sort_unordered();
+    Steps sort_many();
+    Steps index();
+    Steps build_big();
+
     std::vector<Member*> members_;
     Table<MemberTraits> table_;
+    SkipList order_;
+    std::vector<SortKey> keys_;  // a member, so that it is not freed within a slice
     std::size_t longest_ = 0;
     std::size_t member_bytes_ = 0;
 };

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "datatypes/command/precomputation.h"
 #include "datatypes/encodings/listpack_index.h"
 #include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
@@ -39,6 +40,9 @@ struct Input {
     [[nodiscard]] std::size_t size() const { return value ? type_ops(value->type).count(*value) : 0; }
     void each(MemberVisitor visit) const {
         if (value) type_ops(value->type).each(*value, visit);
+    }
+    Steps each_in_steps(MemberVisitor visit) const {
+        return value ? type_ops(value->type).each_in_steps(*value, visit) : Steps{};
     }
     // A member that a value has may be asked of itself without a look-up: the same key given twice.
     [[nodiscard]] bool same_as(const Input& other) const {
@@ -95,13 +99,13 @@ double aggregated(Aggregate how, double a, double b) {
 
 // ---- Reading the request ----
 
-Status read_inputs(Context& cx, Request& out) {
+Status read_inputs(Context& cx, KeyReader read, Request& out) {
     const auto count = cx.args.next<std::int64_t>();
     KEEL_TRY(cx.args.checked());
     if (count < 1) return errors::needs_input_key(cx.command->name());
     if (static_cast<std::uint64_t>(count) > cx.args.left()) return errors::kSyntax;
     for (std::int64_t i = 0; i < count; ++i) {
-        const Entry* entry = cx.read(cx.next_key());
+        const Entry* entry = read(cx.next_key());
         Input& input = out.inputs.emplace_back();
         if (entry == nullptr) continue;
         if (entry->type() != Type::zset && entry->type() != Type::set) return errors::kWrongType;
@@ -159,9 +163,9 @@ Status read_options(Args& args, const CombineDialect& dialect, Request& out) {
     return {};
 }
 
-Result<Request> read_request(Context& cx, const CombineDialect& dialect) {
+Result<Request> read_request(Context& cx, const CombineDialect& dialect, KeyReader read) {
     Request out;
-    KEEL_TRY(read_inputs(cx, out));
+    KEEL_TRY(read_inputs(cx, read, out));
     KEEL_TRY(read_options(cx.args, dialect, out));
     if (dialect.kind != Kind::differ) {
         std::stable_sort(out.inputs.begin(), out.inputs.end(),
@@ -170,29 +174,33 @@ Result<Request> read_request(Context& cx, const CombineDialect& dialect) {
     return out;
 }
 
+Result<Request> read_request(Context& cx, const CombineDialect& dialect) {
+    return read_request(cx, dialect, [&cx](const Key& key) { return cx.read(key); });
+}
+
 // ---- Combining ----
 
 // A table with more members than this is unlikely to be in the cache.
 constexpr std::size_t kPrefetchedAbove = 4096;
 
-// input.each(visit) for a visitor that looks each member up in `table`. Members are visited in groups, after
+// input.each_in_steps(visit) for a visitor that looks each member up in `table`. Members are visited in groups, after
 // prefetching what their lookups read.
-template <typename F>
-void each_prefetched(const Input& input, const Table<MemberTraits>& table, F&& visit) {
+Steps each_prefetched(const Input& input, const Table<MemberTraits>& table, MemberVisitor visit) {
     struct Pending {
         std::string member;  // a copy: the text of an integer member is temporary
-        double score;
-        std::uint64_t hash;
+        double score = 0;
+        std::uint64_t hash = 0;
     };
-    std::array<Pending, 16> group{};
+    std::array<Pending, 16> group;
     std::size_t waiting = 0;
     const auto visit_group = [&] {
         const std::span all{group.data(), std::exchange(waiting, 0)};
         for (const Pending& one : all) table.prefetch_line(one.hash);
         for (const Pending& one : all) table.prefetch_item(one.hash);
-        return std::all_of(all.begin(), all.end(), [&](const Pending& one) { return visit(one.member, one.score); });
+        for (const Pending& one : all) visit(one.member, one.score);
+        return true;
     };
-    input.each([&](Bytes member, double score) {
+    const auto add_to_group = [&](Bytes member, double score) {
         constexpr std::size_t kMaxCopiedBytes = 1024;
         if (member.size() > kMaxCopiedBytes) return visit_group() && visit(member, score);
         Pending& one = group[waiting++];
@@ -200,21 +208,27 @@ void each_prefetched(const Input& input, const Table<MemberTraits>& table, F&& v
         one.score = score;
         one.hash = hash_bytes(member);
         return waiting < group.size() || visit_group();
-    });
+    };
+    KEEL_AWAIT(input.each_in_steps(add_to_group));
     visit_group();
 }
 
-// input.each(visit) for a visitor that looks each member up in the other inputs, in their order.
-template <typename F>
-void each_looked_up_in(const Input& input, std::span<const Input> others, F&& visit) {
+// input.each_in_steps(visit) for a visitor that looks each member up in the other inputs, in their order.
+Steps each_looked_up_in(const Input& input, std::span<const Input> others, MemberVisitor visit) {
     const Table<MemberTraits>* table = others.empty() ? nullptr : others.front().table();
-    if (table != nullptr && table->size() > kPrefetchedAbove)
-        each_prefetched(input, *table, visit);
-    else
-        input.each(visit);
+    if (table != nullptr && table->size() > kPrefetchedAbove) return each_prefetched(input, *table, visit);
+    return input.each_in_steps(visit);
 }
 
-void join_all(std::span<const Input> inputs, Aggregate how, Collector& out) {
+std::size_t total_size(std::span<const Input> inputs) {
+    std::size_t total = 0;
+    for (const Input& input : inputs) total += input.size();
+    return total;
+}
+
+Steps join_all(std::span<const Input> inputs, Aggregate how, Collector& out) {
+    constexpr std::size_t kMaxReserved = std::size_t{1} << 24;  // inputs may overlap
+    out.reserve(std::min(total_size(inputs), kMaxReserved));
     for (const Input& input : inputs) {
         const auto join = [&](Bytes member, double score) {
             const double weighed = no_nan(contribution(how, score, input.weight));
@@ -223,132 +237,190 @@ void join_all(std::span<const Input> inputs, Aggregate how, Collector& out) {
             return true;
         };
         if (out.table().size() + input.size() > kPrefetchedAbove)
-            each_prefetched(input, out.table(), join);
+            KEEL_AWAIT(each_prefetched(input, out.table(), join));
         else
-            input.each(join);
+            KEEL_AWAIT(input.each_in_steps(join));
+        co_await kEndOfStep;
     }
 }
 
-// visit(member, score) for each member that all inputs have, as long as it returns true.
-template <typename F>
-void each_common(const Request& request, F&& visit) {
+// The score in the intersection, of a member of the first input.
+std::optional<double> common_score(const Request& request, Bytes member, double score) {
     const Input& first = request.inputs[0];
-    const auto others = std::span{request.inputs}.subspan(1);
-    each_looked_up_in(first, others, [&](Bytes member, double score) {
-        double all = no_nan(contribution(request.aggregate, score, first.weight));
-        for (const Input& other : others) {
-            double theirs = score;
-            if (!other.same_as(first) && !other.find(member, &theirs)) return true;
-            const double weighed = contribution(request.aggregate, theirs, other.weight);
-            all = aggregated(request.aggregate, all, weighed);  // infinity * 0 stays NaN here, as in Redis and Valkey
+    double all = no_nan(contribution(request.aggregate, score, first.weight));
+    for (const Input& other : std::span{request.inputs}.subspan(1)) {
+        double theirs = score;
+        if (!other.same_as(first) && !other.find(member, &theirs)) return std::nullopt;
+        const double weighed = contribution(request.aggregate, theirs, other.weight);
+        all = aggregated(request.aggregate, all, weighed);  // infinity * 0 stays NaN here, as in Redis and Valkey
+    }
+    return all;
+}
+
+// A union, intersection or difference, computed in steps or at once.
+class Combination final : public Precomputation {
+  public:
+    Combination(const Context& cx, Request request, const CombineDialect& dialect)
+        : request_(std::move(request)), dialect_(dialect), limits_(limits_of(cx.settings)) {}
+
+    // An upper bound of the members that it visits.
+    [[nodiscard]] std::size_t work() const {
+        return dialect_.kind == Kind::join ? total_size(request_.inputs) : first().size() * request_.inputs.size();
+    }
+    void write_reply_ahead(const Context& cx) { reply_.emplace(cx); }
+
+    Steps compute() override {
+        KEEL_AWAIT(combine());
+        if (dialect_.stores) {
+            KEEL_AWAIT(result_.build(limits_));
+        } else if (!dialect_.counts) {
+            KEEL_AWAIT(result_.sort());
+            if (reply_) KEEL_AWAIT(write_members(reply_->reply()));
         }
-        return visit(member, all);
-    });
-}
-
-// Copies the first input, and marks the members of the others in that copy. No stored score is NaN.
-void differ_by_marking(const Input& first, std::span<const Input> others, Collector& out) {
-    Collector copy;
-    join_all({&first, 1}, Aggregate::min, copy);
-    for (const Input& other : others) {
-        other.each([&copy](Bytes member, double) {
-            if (Member* const common = copy.table().find(member, hash_bytes(member))) common->set_score(std::nan(""));
-            return true;
-        });
     }
-    first.each([&](Bytes member, double score) {
-        if (!std::isnan(copy.table().find(member, hash_bytes(member))->score())) out.add(member, score);
-        return true;
-    });
-}
 
-// The first input without the members of the others. Its members are looked up in each of the others if that touches
-// fewer than a walk of all inputs; it stops early, so it counts half. Otherwise the smaller side is copied.
-void differ_all(const Request& request, Collector& out) {
-    const Input& first = request.inputs[0];
-    const auto others = std::span{request.inputs}.subspan(1);
-    std::size_t sum = first.size();
-    for (const Input& other : others) {
-        if (other.same_as(first)) return;
-        sum += other.size();
+    void reply(Reply& out) {
+        if (dialect_.counts) return out.integer(common_);
+        show_header(out, result_.members().size(), request_.with_scores);
+        if (reply_) return reply_->send(out);
+        write_members(out).finish();
     }
-    if (first.size() <= sum / request.inputs.size() * 2) {
-        return each_looked_up_in(first, others, [&](Bytes member, double score) {
-            const auto has_member = [&](const Input& other) { return other.find(member, nullptr); };
-            if (std::none_of(others.begin(), others.end(), has_member)) out.add(member, score);
-            return true;
-        });
-    }
-    if (sum > 2 * first.size()) return differ_by_marking(first, others, out);
-    Collector joined;
-    join_all(others, Aggregate::min, joined);
-    first.each([&](Bytes member, double score) {
-        if (joined.table().find(member, hash_bytes(member)) == nullptr) out.add(member, score);
-        return true;
-    });
-}
+    [[nodiscard]] ZSet take_set() { return std::move(result_).finish(limits_); }
+    [[nodiscard]] Aggregate aggregate() const { return request_.aggregate; }
 
-void combine(const Request& request, Kind kind, Collector& out) {
-    switch (kind) {
-        case Kind::join: join_all(request.inputs, request.aggregate, out); break;
-        case Kind::differ: differ_all(request, out); break;
-        case Kind::meet:
-            each_common(request, [&out](Bytes member, double score) {
-                out.add(member, score);
-                return true;
+  private:
+    [[nodiscard]] const Input& first() const { return request_.inputs[0]; }
+    [[nodiscard]] std::span<const Input> others() const { return std::span{request_.inputs}.subspan(1); }
+
+    Steps combine() {
+        if (dialect_.kind == Kind::join) return join_all(request_.inputs, request_.aggregate, result_);
+        if (dialect_.counts && request_.limit != 0) {
+            first().each([this](Bytes member, double score) {
+                return !common_score(request_, member, score) || ++common_ != request_.limit;
             });
-            break;
+            return {};
+        }
+        if (!dialect_.counts) result_.reserve(first().size());
+        return dialect_.kind == Kind::meet ? intersect() : subtract();
     }
-}
+
+    Steps intersect() {
+        const auto add_if_common = [this](Bytes member, double score) {
+            const std::optional<double> all = common_score(request_, member, score);
+            if (all && !dialect_.counts) result_.add(member, *all);
+            common_ += all ? 1 : 0;
+            return true;
+        };
+        KEEL_AWAIT(each_looked_up_in(first(), others(), add_if_common));
+    }
+
+    // The first input without the members of the others. Its members are looked up in each of the others if that touches
+    // fewer than a walk of all inputs; it stops early, so it counts half. Otherwise the smaller side is copied.
+    Steps subtract() {
+        if (std::ranges::any_of(others(), [this](const Input& other) { return other.same_as(first()); })) return {};
+        const std::size_t sum = total_size(request_.inputs);
+        if (first().size() <= sum / request_.inputs.size() * 2) return subtract_by_lookups();
+        return sum > 2 * first().size() ? subtract_by_marking() : subtract_union();
+    }
+
+    Steps subtract_by_lookups() {
+        const auto add_if_alone = [this](Bytes member, double score) {
+            const auto has_member = [member](const Input& other) { return other.find(member, nullptr); };
+            if (std::ranges::none_of(others(), has_member)) result_.add(member, score);
+            return true;
+        };
+        KEEL_AWAIT(each_looked_up_in(first(), others(), add_if_alone));
+    }
+
+    // Copies the first input, and marks the members of the others in that copy. No stored score is NaN.
+    Steps subtract_by_marking() {
+        const auto mark = [this](Bytes member, double) {
+            if (Member* const common = find_copy(member)) common->set_score(std::nan(""));
+            return true;
+        };
+        const auto add_unmarked = [this](Bytes member, double score) {
+            if (!std::isnan(find_copy(member)->score())) result_.add(member, score);
+            return true;
+        };
+        KEEL_AWAIT(join_all({&first(), 1}, Aggregate::min, copies_));
+        for (const Input& other : others()) {
+            KEEL_AWAIT(other.each_in_steps(mark));
+            co_await kEndOfStep;
+        }
+        KEEL_AWAIT(first().each_in_steps(add_unmarked));
+    }
+
+    Steps subtract_union() {
+        const auto add_if_alone = [this](Bytes member, double score) {
+            if (find_copy(member) == nullptr) result_.add(member, score);
+            return true;
+        };
+        KEEL_AWAIT(join_all(others(), Aggregate::min, copies_));
+        KEEL_AWAIT(first().each_in_steps(add_if_alone));
+    }
+
+    [[nodiscard]] Member* find_copy(Bytes member) const { return copies_.table().find(member, hash_bytes(member)); }
+
+    Steps write_members(Reply& out) const {
+        constexpr std::size_t kWrittenPerStep = 128;
+        return for_parts(result_.members().size(), kWrittenPerStep, [this, &out](std::size_t from, std::size_t to) {
+            const auto part = result_.members().subspan(from, to - from);
+            for (const Member* member : part) prefetch(member);
+            for (const Member* member : part) show_member(out, member->text(), member->score(), request_.with_scores);
+        });
+    }
+
+    const Request request_;
+    const CombineDialect dialect_;
+    const Limits limits_;
+    Collector result_;
+    Collector copies_;  // of one side of a difference
+    std::int64_t common_ = 0;
+    std::optional<PrecomputedReply> reply_;
+};
 
 // ---- Commands ----
 
-Status combined(Context& cx, Kind kind) {
-    KEEL_TRY(const Request request, read_request(cx, {.kind = kind}));
-    Collector result;
-    combine(request, kind, result);
-    const std::span<Member* const> members = result.sorted();
-    show_header(cx.reply(), members.size(), request.with_scores);
-    for (const Member* member : members) show_member(cx.reply(), member->text(), member->score(), request.with_scores);
-    return {};
-}
-
-Status stored(Context& cx, Kind kind, Event event) {
-    const Key target = cx.next_key();
-    KEEL_TRY(const Request request, read_request(cx, {.kind = kind, .stores = true}));
-    Collector result;
-    combine(request, kind, result);
-    store_result(cx, target, std::move(result).finish(limits_of(cx.settings)), event);
-    if (request.aggregate == Aggregate::count && cx.effects.dirty() != 0)
-        replicate_result(cx, target.text, cx.db().peek(target));
-    return {};
-}
-
 // ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
-Status zunion(Context& cx) { return combined(cx, Kind::join); }
-
-// ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
-Status zinter(Context& cx) { return combined(cx, Kind::meet); }
-
-// ZDIFF numkeys key [key ...] [WITHSCORES]
-Status zdiff(Context& cx) { return combined(cx, Kind::differ); }
-
-// ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT]
-Status zunionstore(Context& cx) { return stored(cx, Kind::join, events::kZUnionStore); }
-
-// ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT]
-Status zinterstore(Context& cx) { return stored(cx, Kind::meet, events::kZInterStore); }
-
-// ZDIFFSTORE destination numkeys key [key ...]
-Status zdiffstore(Context& cx) { return stored(cx, Kind::differ, events::kZDiffStore); }
-
+// ZINTER with the same arguments; ZDIFF numkeys key [key ...] [WITHSCORES]
+// ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE have a destination first, and no WITHSCORES.
 // ZINTERCARD numkeys key [key ...] [LIMIT limit]
-Status zintercard(Context& cx) {
-    KEEL_TRY(const Request request, read_request(cx, {.kind = Kind::meet, .counts = true}));
-    std::int64_t common = 0;
-    each_common(request, [&](Bytes, double) { return ++common != request.limit; });
-    cx.reply().integer(common);
+
+template <CombineDialect kDialect>
+std::unique_ptr<Precomputation> plan_combination(Context& cx, PrecomputationInputs& inputs) {
+    if (kDialect.stores) cx.args.skip(1);
+    Result<Request> request = read_request(cx, kDialect, [&inputs](const Key& key) { return inputs.read(key); });
+    if (!request || request->limit != 0) return nullptr;  // with a LIMIT it usually ends early
+    auto combination = std::make_unique<Combination>(cx, std::move(*request), kDialect);
+    if (combination->work() < kPrecomputedElements) return nullptr;
+    if (!kDialect.stores) combination->write_reply_ahead(cx);
+    return combination;
+}
+
+void store_combination(Context& cx, const Key& target, Combination& combination, Kind kind) {
+    constexpr std::array kEvents = {events::kZUnionStore, events::kZInterStore, events::kZDiffStore};  // by Kind
+    store_result(cx, target, combination.take_set(), kEvents[static_cast<std::size_t>(kind)]);
+    if (combination.aggregate() == Aggregate::count && cx.effects.dirty() != 0)
+        replicate_result(cx, target.text, cx.db().peek(target));
+}
+
+Status run_combination(Context& cx, const CombineDialect& dialect) {
+    const std::optional<Key> target = dialect.stores ? std::optional{cx.next_key()} : std::nullopt;
+    KEEL_TRY(Request request, read_request(cx, dialect));
+    const auto precomputed = take_precomputed<Combination>(cx);
+    std::optional<Combination> at_once;
+    if (!precomputed) at_once.emplace(cx, std::move(request), dialect).compute().finish();
+    Combination& combination = precomputed ? *precomputed : *at_once;
+    if (target)
+        store_combination(cx, *target, combination, dialect.kind);
+    else
+        combination.reply(cx.reply());
     return {};
+}
+
+template <CombineDialect kDialect>
+Status combine(Context& cx) {
+    return run_combination(cx, kDialect);
 }
 
 // ---- Rows ----
@@ -360,13 +432,16 @@ constexpr Bytes kInterComplexity =
 constexpr Bytes kDiffComplexity =
     "O(L)+O(M*log(M)) where L is the sum of the sizes of all inputs and M the size of the result";
 
-constexpr CommandSpec showing(Bytes name, Handler run, Bytes since, Bytes complexity, Bytes summary, Bytes syntax) {
+template <Kind kKind, bool kCounts = false>
+constexpr CommandSpec showing(Bytes name, Bytes since, Bytes complexity, Bytes summary, Bytes syntax) {
+    constexpr CombineDialect kDialect{.kind = kKind, .counts = kCounts};
     return {.name = name,
-            .run = run,
+            .run = combine<kDialect>,
             .arity = at_least(3),
             .flags = Flag::readonly | Flag::movablekeys,
             .categories = Category::sortedset,
             .keys = counted_keys(Use::read, 1),
+            .precompute = plan_combination<kDialect>,
             .group = Group::sorted_set,
             .since = since,
             .complexity = complexity,
@@ -374,13 +449,16 @@ constexpr CommandSpec showing(Bytes name, Handler run, Bytes since, Bytes comple
             .syntax = syntax};
 }
 
-constexpr CommandSpec storing(Bytes name, Handler run, Bytes since, Bytes complexity, Bytes summary, Bytes syntax) {
+template <Kind kKind>
+constexpr CommandSpec storing(Bytes name, Bytes since, Bytes complexity, Bytes summary, Bytes syntax) {
+    constexpr CombineDialect kDialect{.kind = kKind, .stores = true};
     return {.name = name,
-            .run = run,
+            .run = combine<kDialect>,
             .arity = at_least(4),
             .flags = Flag::write | Flag::denyoom | Flag::movablekeys,
             .categories = Category::sortedset,
             .keys = one_key(Use::ow | Use::update) + counted_keys(Use::read, 2),
+            .precompute = plan_combination<kDialect>,
             .group = Group::sorted_set,
             .since = since,
             .complexity = complexity,
@@ -389,32 +467,32 @@ constexpr CommandSpec storing(Bytes name, Handler run, Bytes since, Bytes comple
 }
 
 constexpr CommandSpec kCombineRows[] = {
-    showing(
-        "zunion", zunion, "6.2.0", kUnionComplexity, "Returns the union of several sorted sets.",
+    showing<Kind::join>(
+        "zunion", "6.2.0", kUnionComplexity, "Returns the union of several sorted sets.",
         "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)] "
         "[WITHSCORES]"),
-    showing(
-        "zinter", zinter, "6.2.0", kInterComplexity, "Returns the intersection of several sorted sets.",
+    showing<Kind::meet>(
+        "zinter", "6.2.0", kInterComplexity, "Returns the intersection of several sorted sets.",
         "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)] "
         "[WITHSCORES]"),
-    showing("zdiff", zdiff, "6.2.0", kDiffComplexity,
-            "Returns the difference between the first sorted set and the "
-            "others.",
-            "numkeys key [key ...] [WITHSCORES]"),
-    showing("zintercard", zintercard, "7.0.0", "O(N*K) where N is the size of the smallest input and K their number",
-            "Returns the cardinality of the intersection of sorted sets.",
-            "numkeys key [key ...] [LIMIT limit:integer]"),
-    storing("zunionstore", zunionstore, "2.0.0", kUnionComplexity,
-            "Stores the union of several sorted sets under a key.",
-            "destination:key numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
-            "[AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)]"),
-    storing("zinterstore", zinterstore, "2.0.0", kInterComplexity,
-            "Stores the intersection of several sorted sets under a key.",
-            "destination:key numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
-            "[AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)]"),
-    storing("zdiffstore", zdiffstore, "6.2.0", kDiffComplexity,
-            "Stores the difference between the first sorted set and the others in a key.",
-            "destination:key numkeys key [key ...]"),
+    showing<Kind::differ>("zdiff", "6.2.0", kDiffComplexity,
+                          "Returns the difference between the first sorted set and the "
+                          "others.",
+                          "numkeys key [key ...] [WITHSCORES]"),
+    showing<Kind::meet, true>(
+        "zintercard", "7.0.0", "O(N*K) where N is the size of the smallest input and K their number",
+        "Returns the cardinality of the intersection of sorted sets.", "numkeys key [key ...] [LIMIT limit:integer]"),
+    storing<Kind::join>("zunionstore", "2.0.0", kUnionComplexity,
+                        "Stores the union of several sorted sets under a key.",
+                        "destination:key numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
+                        "[AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)]"),
+    storing<Kind::meet>("zinterstore", "2.0.0", kInterComplexity,
+                        "Stores the intersection of several sorted sets under a key.",
+                        "destination:key numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] "
+                        "[AGGREGATE aggregate=(SUM|MIN|MAX|COUNT)]"),
+    storing<Kind::differ>("zdiffstore", "6.2.0", kDiffComplexity,
+                          "Stores the difference between the first sorted set and the others in a key.",
+                          "destination:key numkeys key [key ...]"),
 };
 
 }  // namespace

@@ -4,6 +4,7 @@
 //
 //     ZREM ZREMRANGEBYRANK ZREMRANGEBYSCORE ZREMRANGEBYLEX
 #include "datatypes/zset/families.h"
+#include "datatypes/zset/range_removal.h"
 #include "datatypes/zset/store.h"
 
 namespace keel::zset {
@@ -30,48 +31,83 @@ Status zrem(Context& cx) {
     return {};
 }
 
-// Removes the members whose ranks pick(view) says.
-template <typename Pick>
-Status remove_ranks(Context& cx, const Key& key, Event event, Pick&& pick) {
-    Entry* entry = cx.write(key);
-    KEEL_TRY(expect_type(entry, Type::zset));
-    const Ranks ranks = entry == nullptr ? Ranks{} : pick(ZSetView{entry->value()});
-    if (ranks.count != 0) {
-        ZSet set = ZSet::open(entry, limits_of(cx.settings));
-        set.erase(ranks);
-        settle(cx, key, entry, std::move(set), event);
-        cx.effects.count(ranks.count - 1);
-    }
-    cx.reply().integer(static_cast<std::int64_t>(ranks.count));
-    return {};
-}
+// The kinds of range: each reads its bounds, and finds their ranks.
 
 // ZREMRANGEBYRANK key start stop
-Status zremrangebyrank(Context& cx) {
-    const Key key = cx.next_key();
-    const auto start = cx.args.next<std::int64_t>();
-    const auto stop = cx.args.next<std::int64_t>();
-    KEEL_TRY(cx.args.done());
-    return remove_ranks(cx, key, events::kZRemRangeByRank,
-                        [&](const ZSetView& set) { return ranks_between(start, stop, set.size()); });
-}
+struct RankBounds {
+    static constexpr Event kEvent = events::kZRemRangeByRank;
+    std::int64_t start;
+    std::int64_t stop;
+
+    static Result<RankBounds> read(Args& args) {
+        const RankBounds bounds{args.next<std::int64_t>(), args.next<std::int64_t>()};
+        KEEL_TRY(args.done());
+        return bounds;
+    }
+    [[nodiscard]] Ranks in(const ZSetView& set) const { return ranks_between(start, stop, set.size()); }
+};
 
 // ZREMRANGEBYSCORE key min max
-Status zremrangebyscore(Context& cx) {
-    const Key key = cx.next_key();
-    const auto min = cx.args.next<Bytes>();
-    const auto max = cx.args.next<Bytes>();
-    KEEL_TRY(const ScoreRange range, parse_score_range(min, max, cx.args.logged()));
-    return remove_ranks(cx, key, events::kZRemRangeByScore, [&](const ZSetView& set) { return set.ranks(range); });
-}
+struct ScoreBounds {
+    static constexpr Event kEvent = events::kZRemRangeByScore;
+    ScoreRange range;
+
+    static Result<ScoreBounds> read(Args& args) {
+        const auto min = args.next<Bytes>();
+        KEEL_TRY(const ScoreRange range, parse_score_range(min, args.next<Bytes>(), args.logged()));
+        return ScoreBounds{range};
+    }
+    [[nodiscard]] Ranks in(const ZSetView& set) const { return set.ranks(range); }
+};
 
 // ZREMRANGEBYLEX key min max
-Status zremrangebylex(Context& cx) {
+struct LexBounds {
+    static constexpr Event kEvent = events::kZRemRangeByLex;
+    TextRange range;
+
+    static Result<LexBounds> read(Args& args) {
+        const auto min = args.next<Bytes>();
+        KEEL_TRY(const TextRange range, parse_text_range(min, args.next<Bytes>()));
+        return LexBounds{range};
+    }
+    [[nodiscard]] Ranks in(const ZSetView& set) const { return set.ranks(range); }
+};
+
+template <typename Bounds>
+std::unique_ptr<Precomputation> plan_removal(Context& cx, PrecomputationInputs& inputs) {
+    const Entry* const entry = inputs.read(cx.next_key());
+    const Result<Bounds> bounds = Bounds::read(cx.args);
+    if (!bounds || entry == nullptr || entry->type() != Type::zset) return nullptr;
+    const ZSetView set{entry->value()};
+    const Ranks ranks = bounds->in(set);
+    return RangeRemoval::is_worthwhile(set, ranks) ? std::make_unique<RangeRemoval>(set.big(), ranks) : nullptr;
+}
+
+template <typename Bounds>
+Status remove_range(Context& cx) {
     const Key key = cx.next_key();
-    const auto min = cx.args.next<Bytes>();
-    const auto max = cx.args.next<Bytes>();
-    KEEL_TRY(const TextRange range, parse_text_range(min, max));
-    return remove_ranks(cx, key, events::kZRemRangeByLex, [&](const ZSetView& set) { return set.ranks(range); });
+    KEEL_TRY(const Bounds bounds, Bounds::read(cx.args));
+    const auto removal = take_precomputed<RangeRemoval>(cx);
+    Entry* entry = cx.write(key);
+    KEEL_TRY(expect_type(entry, Type::zset));
+    const ZSetView view = entry == nullptr ? ZSetView{} : ZSetView{entry->value()};
+    const Ranks ranks = bounds.in(view);
+    cx.reply().integer(static_cast<std::int64_t>(ranks.count));
+    if (ranks.count == 0) return {};
+    if (removal) {
+        removal->apply(*static_cast<Big*>(entry->payload()));
+        cx.changed(key.text, Bounds::kEvent);
+    } else if (ranks.count == view.size()) {
+        cx.changed(key.text, Bounds::kEvent);
+        cx.db().erase(key, entry, cx.keyspace.lazy_overwrite);
+        cx.effects.also_changed(cx.db().index(), key.text, events::kDel);
+    } else {
+        ZSet set = ZSet::open(entry, limits_of(cx.settings));
+        set.erase(ranks);
+        settle(cx, key, entry, std::move(set), Bounds::kEvent);
+    }
+    cx.effects.count(ranks.count - 1);
+    return {};
 }
 
 constexpr Bytes kRangeRemovalComplexity =
@@ -90,33 +126,36 @@ constexpr CommandSpec kRemoveRows[] = {
      .summary = "Removes members from a sorted set. Deletes the key if no member remains.",
      .syntax = "key member [member ...]"},
     {.name = "zremrangebyrank",
-     .run = zremrangebyrank,
+     .run = remove_range<RankBounds>,
      .arity = exactly(4),
      .flags = Flag::write,
      .categories = Category::sortedset,
      .keys = one_key(Use::rw | Use::erase),
+     .precompute = plan_removal<RankBounds>,
      .group = Group::sorted_set,
      .since = "2.0.0",
      .complexity = kRangeRemovalComplexity,
      .summary = "Removes the members of a sorted set whose ranks lie in a range.",
      .syntax = "key start:integer stop:integer"},
     {.name = "zremrangebyscore",
-     .run = zremrangebyscore,
+     .run = remove_range<ScoreBounds>,
      .arity = exactly(4),
      .flags = Flag::write,
      .categories = Category::sortedset,
      .keys = one_key(Use::rw | Use::erase),
+     .precompute = plan_removal<ScoreBounds>,
      .group = Group::sorted_set,
      .since = "1.2.0",
      .complexity = kRangeRemovalComplexity,
      .summary = "Removes the members of a sorted set whose scores lie in a range.",
      .syntax = "key min:double max:double"},
     {.name = "zremrangebylex",
-     .run = zremrangebylex,
+     .run = remove_range<LexBounds>,
      .arity = exactly(4),
      .flags = Flag::write,
      .categories = Category::sortedset,
      .keys = one_key(Use::rw | Use::erase),
+     .precompute = plan_removal<LexBounds>,
      .group = Group::sorted_set,
      .since = "2.8.9",
      .complexity = kRangeRemovalComplexity,

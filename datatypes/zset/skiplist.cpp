@@ -572,21 +572,53 @@ void SkipList::shrink_root() noexcept {
 
 // ---- Building ----
 
-void SkipList::build(std::span<Member* const> members) {
+// next() returns the score and the member of each entry in turn.
+template <typename Next>
+Steps SkipList::fill(std::size_t count, Next next) {
+    constexpr std::size_t kLeavesPerStep = 16;
     KEEL_CHECK(empty());
-    if (members.empty()) return;
+    if (count == 0) co_return;
     // Evenly: no leaf is left with a few.
     std::vector<Child> level;
-    const std::size_t leaves = (members.size() + kRoom - 1) / kRoom;
+    const std::size_t leaves = (count + kRoom - 1) / kRoom;
     level.reserve(leaves);
-    for (std::size_t i = 0, done = 0; i < leaves; ++i) {
-        Leaf* leaf = new_leaf(last_);
-        const std::size_t until = members.size() * (i + 1) / leaves;
-        for (; done < until; ++done)
-            put(*leaf, static_cast<unsigned>(leaf->count++), members[done]->score(), members[done]);
-        level.push_back(child_of(leaf));
-    }
-    size_ = members.size();
+    const auto fill_leaves = [&](std::size_t from, std::size_t to) {
+        for (std::size_t i = from, done = count * from / leaves; i < to; ++i) {
+            Leaf* leaf = new_leaf(last_);
+            for (const std::size_t until = count * (i + 1) / leaves; done < until; ++done) {
+                const auto [score, member] = next();
+                put(*leaf, static_cast<unsigned>(leaf->count++), score, member);
+            }
+            level.push_back(child_of(leaf));
+        }
+    };
+    KEEL_AWAIT(for_parts(leaves, kLeavesPerStep, fill_leaves));
+    size_ = count;
+    build_index(std::move(level));
+}
+
+Steps SkipList::build_in_steps(std::span<Member* const> members) {
+    return fill(members.size(), [members, at = std::size_t{0}]() mutable {
+        constexpr std::size_t kAhead = 16;
+        if (at + kAhead < members.size()) prefetch(members[at + kAhead]);
+        const Member* const member = members[at++];
+        return std::pair{member->score(), member};
+    });
+}
+
+Steps SkipList::copy_without(const SkipList& other, std::size_t from, std::size_t count) {
+    const Place behind = other.at(from + count);
+    return fill(other.size() - count, [=, place = other.first(), rank = std::size_t{0}]() mutable {
+        if (rank++ == from) place = behind;
+        if (place.at == 0 && place.leaf->next != nullptr) prefetch_leaf(place.leaf->next);
+        const std::pair entry{place.score(), place.member()};
+        place.step();
+        return entry;
+    });
+}
+
+// `level` has a child for each leaf.
+void SkipList::build_index(std::vector<Child> level) {
     constexpr std::size_t kFilled = kFanout - 7;  // room for what comes
     while (level.size() > 1) {
         std::vector<Child> above;

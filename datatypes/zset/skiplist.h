@@ -33,7 +33,9 @@
 #include <cstdint>
 #include <span>
 #include <utility>
+#include <vector>
 
+#include "datatypes/core/steps.h"
 #include "datatypes/encodings/prefetch.h"
 #include "datatypes/zset/member.h"
 
@@ -169,8 +171,11 @@ class SkipList {
     // The visitor may free them. O(log n + count).
     template <typename F>
     void erase_ranks(std::size_t from, std::size_t count, F&& visit);
-    // Fills an empty list with members that are in order. O(n).
-    void build(std::span<Member* const> members);
+    // Fills an empty list with members that are in order. O(n). An unfinished list may only be destroyed.
+    void build(std::span<Member* const> members) { build_in_steps(members).finish(); }
+    Steps build_in_steps(std::span<Member* const> members);
+    // The same with the entries of another list, except for `count` of them from rank `from` on. Reads no member.
+    Steps copy_without(const SkipList& other, std::size_t from, std::size_t count);
     // Forgets all entries. O(n / 44).
     void clear() noexcept;
 
@@ -281,6 +286,10 @@ class SkipList {
     void mend_index(Path& path, unsigned level);
     void remove_child(Path& path, unsigned level);
     void shrink_root() noexcept;
+
+    template <typename Next>
+    Steps fill(std::size_t count, Next next);
+    void build_index(std::vector<Child> level);
 
     Leaf* new_leaf(Leaf* behind);
     void drop_leaf(Leaf* leaf) noexcept;

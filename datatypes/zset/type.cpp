@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "datatypes/core/owned_value.h"
 #include "datatypes/encodings/relocate.h"
 #include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
@@ -19,19 +20,22 @@ Bytes encoding_name(const ValueRef& value) {
     return static_cast<Form>(value.form) == Form::packed ? "listpack" : "skiplist";
 }
 
-ValueRef clone(const ValueRef& value) {
-    const ZSetView from{value};
-    ValueRef copy{.type = Type::zset, .form = value.form};
-    if (!from.is_big()) {
-        copy.payload = Listpack::copy_of(from.pack().bytes()).release();
-        return copy;
-    }
+// Inside the coroutine, GCC 12 warns of an uninitialized listpack.
+[[gnu::noinline]] ValueRef big_value(Collector& members) { return std::move(members).finish(Limits{}).release(); }
+
+Steps clone_big(ZSetView from, OwnedValue& copy) {
     Collector members{from.size()};
-    from.each([&members](Bytes text, double score) {
-        members.add(text, score);
-        return true;
-    });
-    return std::move(members).finish({0, 0}).release();
+    const auto add = [&members](Bytes text, double score) { members.add(text, score); };
+    KEEL_AWAIT(each_in_steps(from, from.by_rank({0, from.size()}), add));
+    KEEL_AWAIT(members.build(Limits{}));
+    copy.adopt(big_value(members));
+}
+
+Steps clone_in_steps(const ValueRef& value, OwnedValue& copy) {
+    const ZSetView from{value};
+    if (from.is_big()) return clone_big(from, copy);
+    copy.adopt({.type = Type::zset, .form = value.form, .payload = Listpack::copy_of(from.pack().bytes()).release()});
+    return {};
 }
 
 void destroy(const ValueRef& value) noexcept {
@@ -66,6 +70,13 @@ std::size_t count(const ValueRef& value) { return ZSetView{value}.size(); }
 
 void each(const ValueRef& value, MemberVisitor visit) {
     ZSetView{value}.each([&visit](Bytes member, double score) { return visit(member, score); });
+}
+
+Steps each_member_in_steps(const ValueRef& value, MemberVisitor visit) {
+    const ZSetView set{value};
+    if (set.is_big()) return each_in_steps(set, set.by_rank({0, set.size()}), visit);
+    each(value, visit);
+    return {};
 }
 
 void walk(const ValueRef& value, std::size_t skip, bool backwards, MemberVisitor visit) {
@@ -105,7 +116,7 @@ const TypeOps kOps{
     .type = Type::zset,
     .name = "zset",
     .encoding_name = encoding_name,
-    .clone = clone,
+    .clone = clone_at_once,
     .destroy = destroy,
     .memory = memory,
     .free_effort = free_effort,
@@ -120,6 +131,8 @@ const TypeOps kOps{
     .find = find,
     .member_table = member_table,
     .reorder_members = reorder_table<MemberTraits>,
+    .clone_in_steps = clone_in_steps,
+    .each_in_steps = each_member_in_steps,
 };
 
 }  // namespace keel::zset

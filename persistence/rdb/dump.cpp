@@ -24,6 +24,10 @@ constexpr ErrorText kBehindValue{"bytes follow behind the value"};
 void write_payload(Writer& out, RdbTag tag, std::uint16_t version, absl::FunctionRef<void(Saver&)> save_value) {
     out.byte(static_cast<std::uint8_t>(tag));
     save_value(out);
+    write_footer(out, version);
+}
+
+void write_footer(Writer& out, std::uint16_t version) {
     char footer[2];
     store_le<std::uint16_t>(footer, version);
     out.raw({footer, sizeof(footer)});

@@ -25,5 +25,7 @@ namespace keel::rdb {
 // A whole payload. `out` must be empty, and compute a checksum.
 class Writer;
 void write_payload(Writer& out, RdbTag tag, std::uint16_t version, absl::FunctionRef<void(Saver&)> save_value);
+// What follows the tag and the value.
+void write_footer(Writer& out, std::uint16_t version);
 
 }  // namespace keel::rdb

@@ -33,6 +33,11 @@ class SlicePacer {
         ended_us_ = now_us;
         return has_more_;
     }
+    // The next slice is the first of another computation.
+    void restart() {
+        has_more_ = false;
+        ended_us_ = -delay_us_;
+    }
     // When the next slice is due, by the steady clock.
     [[nodiscard]] std::int64_t next_us() const { return ended_us_ + delay_us_; }
 

@@ -45,6 +45,7 @@ enum class WaitReason : std::uint8_t {
     store_sync,        // STORE SYNC
     read_view,         // a write that has not started, for a snapshot or a sliced command
     sliced_reply,      // KEYS, HGETALL and the like, which run in slices
+    precomputation,    // a request that has not started, for the slices that compute its result
     session_read,      // a request that has not started, for AFTER or MAXAGE
     slot_order,        // CLUSTER SETSLOT and CLUSTER SYNCSLOTS, for the replicas
     slot_handover,     // a request that has not started, for the end of an atomic migration of its slot

@@ -83,19 +83,38 @@ bool StreamApplier::may_wait() const {
     return allows_waiting_ && deps_.executor.may_delay_stream(session_);
 }
 
-bool StreamApplier::must_wait(std::span<const Bytes> words, int db) {
+bool StreamApplier::may_take_long(std::span<const Bytes> words, int db) {
+    if (mode_ != Mode::direct || words.empty()) return false;
+    const Command* const command = replay_.registry.find(words[0]);
+    if (command == nullptr || command->spec().precompute == nullptr) [[likely]]
+        return false;
     Call call{.words = words};
     resolve(call);
-    if (mode_ == Mode::direct) return must_delay(call, db);
+    return is_long(call, db);
+}
+
+bool StreamApplier::is_long(const Call& call, int db) {
+    if (!allows_waiting_ || call.command == nullptr || db < 0 || db >= deps_.keyspace.count()) return false;
+    const CommandSpec& spec = call.command->spec();
+    return spec.precompute != nullptr && spec.arity.accepts(call.words.size()) &&
+           deps_.executor.may_precompute(call, db);
+}
+
+bool StreamApplier::must_wait(std::span<const Bytes> words, int db, bool is_long) {
+    Call call{.words = words};
+    resolve(call);
+    if (mode_ == Mode::direct) return must_delay(call, db, is_long);
     if (!can_be_queued(call, deps_.keyspace.count()) || is_queue_full()) mode_ = Mode::draining;
     return mode_ == Mode::draining;
 }
 
-bool StreamApplier::must_delay(const Call& call, int db) {
+bool StreamApplier::must_delay(const Call& call, int db, bool is_long) {
     wait_ = StreamWait::none;
     // An invalid command fails when it is applied.
     if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) return false;
     if (db >= 0 && db < deps_.keyspace.count()) wait_ = deps_.executor.admit_from_stream(session_, call, db);
+    if (wait_ == StreamWait::none && is_long && deps_.executor.precompute_from_stream(session_, call, db))
+        wait_ = StreamWait::read_view;
     if (wait_ == StreamWait::none && call.command->is(Flag::unqueued))
         deps_.key_gate.set_stream_in_transaction(call.command->name() == "multi");
     // While the link is down, the pause would also hold up the next handshake.
@@ -193,7 +212,7 @@ bool StreamApplier::must_first_wait() {
     const ApplyQueue::Parsed first = queue_.parse(0);
     Call call{.words = first.words};
     resolve(call);
-    if (!must_delay(call, first.db)) return false;
+    if (!must_delay(call, first.db, !is_in_transaction() && is_long(call, first.db))) return false;
     for (std::size_t i = 1; i < std::min(queue_.size(), kLookAheadCommands); ++i) {
         const ApplyQueue::Parsed next = queue_.parse(i);
         if (!look_ahead(next.words, next.db)) break;

@@ -3,8 +3,9 @@
 // Runs the commands of a primary's stream on this server's data. Clients that wait for keys, watch or cache them hear of
 // it as of any other command.
 //
-// The stream waits while a snapshot or a sliced command reads a key that it writes, and during CLIENT PAUSE. A voter
-// queues the commands instead. Their bytes reach the backlog and the AOF at once, so it can acknowledge them for QUORUM and STRONG.
+// The stream waits while a snapshot or a sliced command reads a key that it writes, while the result of a long
+// command is precomputed, and during CLIENT PAUSE. A voter queues the commands instead. Their bytes reach the
+// backlog and the AOF at once, so it can acknowledge them for QUORUM and STRONG.
 //
 //     direct ─ a write waits ─> queueing ─ the queue is full, or a command cannot be queued ─> draining
 //        ^────────────────────────┴─────────────── the queue is empty ────────────────────────────'
@@ -31,7 +32,8 @@ class StreamApplier final : public CommandApplier {
     [[nodiscard]] Outcome apply(ArgumentList& words, std::span<const Request> batch) override;
     // A write waits for the admission checks of Origin::replication (server/request/admission_table.h).
     [[nodiscard]] bool may_wait() const override;
-    [[nodiscard]] bool must_wait(std::span<const Bytes> words, int db) override;
+    [[nodiscard]] bool may_take_long(std::span<const Bytes> words, int db) override;
+    [[nodiscard]] bool must_wait(std::span<const Bytes> words, int db, bool is_long) override;
     [[nodiscard]] bool look_ahead(std::span<const Bytes> words, int db) override;
     [[nodiscard]] std::uint64_t queued_bytes() const override;
 
@@ -51,7 +53,8 @@ class StreamApplier final : public CommandApplier {
 
     Status run(Call& call) override;
     [[nodiscard]] Outcome apply_now(ArgumentList& words, std::span<const Request> batch);
-    [[nodiscard]] bool must_delay(const Call& call, int db);
+    [[nodiscard]] bool must_delay(const Call& call, int db, bool is_long);
+    [[nodiscard]] bool is_long(const Call& call, int db);
     [[nodiscard]] bool is_still_delayed() const;
     [[nodiscard]] bool may_queue() const;
     [[nodiscard]] bool is_queue_full() const;

@@ -203,6 +203,7 @@ struct KeysBeingRead {
         if (kOrigin == Origin::replication)
             return server.write_gate.prepare_keys(request.footprint) ? Verdict::pass
                                                                      : request.delay_stream(StreamWait::read_view);
+        server.precomputations.note_request(session);
         if (!server.write_gate.must_wait(request.footprint)) return Verdict::pass;
         if (kOrigin == Origin::client) {
             server.write_gate.defer(session);
@@ -552,6 +553,16 @@ struct FailedAuditLog {
         const bool refuses =
             server.audit.refuses(session, request.call()) || std::ranges::any_of(request.footprint.steps(), is_refused);
         return refuses ? request.refuse(kMisconfAudit) : Verdict::pass;
+    }
+};
+
+// The result of a long command is computed first. The replication stream asks on its own, for its next command only.
+struct Precomputing {
+    static constexpr Origin kOrigins = Origin::client;
+    static bool applies_to(const Call& call) { return call.command->spec().precompute != nullptr; }
+    template <Origin>
+    static Verdict check(auto& server, Session& session, Request& request) {
+        return request.verdict_of(server.precomputations.admit(session, request.call()));
     }
 };
 

@@ -96,6 +96,12 @@ Status Dispatcher::admit_from_script(Session& client, const Call& call, int db, 
     return admitted;
 }
 
+bool Dispatcher::may_precompute(const Call& call, int db) { return server_.precomputations.may_be_long(call, db); }
+
+bool Dispatcher::precompute_from_stream(Session& primary, const Call& call, int db) {
+    return server_.precomputations.must_stream_wait(primary, call, db);
+}
+
 // A read that would have to wait is answered all the same, as its time is over.
 Status Dispatcher::admit_late_read(Session& session, const Call& call) {
     return admission_.check<Origin::resumed>(session, call) == Verdict::refuse ? admission_.take_refusal() : Status{};
@@ -169,13 +175,16 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     }
 }
 
-[[gnu::always_inline]] inline std::uint64_t Dispatcher::record(Session& session, Call& call, const Before& before, int db) {
+[[gnu::always_inline]] inline std::uint64_t Dispatcher::record(Session& session, Call& call, const Before& before,
+                                                               int db, std::uint64_t sliced_ns) {
     lap_ = CycleClock::ticks();
-    const std::uint64_t took_ns = CycleClock::ns(lap_ - before.ticks);
+    const std::uint64_t took_ns = CycleClock::ns(lap_ - before.ticks) + sliced_ns;
+    if (sliced_ns != 0) [[unlikely]]
+        session.paced_until = session.output_end();
     count(session, *call.command, took_ns, before.errors);
     const std::size_t replied = session.output.bytes() - before.output_bytes;
     if (server_.call_recorder.wants(call, took_ns, replied)) [[unlikely]] {
-        server_.call_recorder.record(session, call, took_ns, replied);
+        server_.call_recorder.record(session, call, took_ns, replied, sliced_ns != 0);
         audit_result(server_, session, call, db, before.errors);
         simple_session_ = nullptr;  // the audit log may have begun to refuse commands
     }
@@ -222,13 +231,9 @@ template <Dispatcher::Time time>
 [[gnu::always_inline]] inline void Dispatcher::run(Context& cx, Session& session, Call& call) {
     const Command& command = *call.command;
     set_request(cx, session, call);
-    // The log may want the words, all of them, when the command is over.
     const bool logged = server_.stream.on() && !replaying_;
     const int db = session.db_index;
-    if (logged) {
-        cx.list = nullptr;
-        server_.stream.begin();
-    }
+    if (logged) server_.stream.begin();
     const bool stands_still = replaying_ || session.is_obeyed || server_.pause.active() || server_.loading.active() ||
                               server_.role.is_replica || server_.settings.process.import_mode;
     server_.keyspace.due_keys = stands_still ? due_keys_for(session, command) : DueKeys::remove;
@@ -250,7 +255,7 @@ template <Dispatcher::Time time>
     if (session.parked == Parked::blocked) [[unlikely]] {
         suspend(session, call);
     } else {
-        const std::uint64_t took_ns = record(session, call, before, db);
+        const std::uint64_t took_ns = record(session, call, before, db, std::exchange(session.sliced_ns, 0));
         publish(call, db);
         advance_time(took_ns);
     }
@@ -344,10 +349,7 @@ Ran Dispatcher::execute_simple(Session& session, Call& call) {
     ++server_.stats.consistency.requests;
     server_.pubsub.begin_answer(session);
     const Before before{lap_, session.reply.errors_written(), session.output.bytes()};
-    if (server_.stream.on()) {
-        cx_.list = nullptr;
-        server_.stream.begin();
-    }
+    if (server_.stream.on()) server_.stream.begin();
 
     if (const Status status = call.command->run_simple(cx_); !status) [[unlikely]]
         session.reply.error(status.error());
@@ -355,7 +357,7 @@ Ran Dispatcher::execute_simple(Session& session, Call& call) {
     if (session.parked == Parked::blocked) [[unlikely]] {  // it continues in slices
         suspend(session, call);
     } else {
-        const std::uint64_t took_ns = record(session, call, before, session.db_index);
+        const std::uint64_t took_ns = record(session, call, before, session.db_index, 0);
         if (is_observed_)
             publish(call, session.db_index);
         else

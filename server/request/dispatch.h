@@ -60,6 +60,8 @@ class Dispatcher final : public Executor {
     [[nodiscard]] bool may_delay_stream(const Session& primary) const override {
         return admission_.may_delay_stream(primary);
     }
+    [[nodiscard]] bool may_precompute(const Call& call, int db) override;
+    [[nodiscard]] bool precompute_from_stream(Session& primary, const Call& call, int db) override;
     void run_from_script(Session& session, Call& call) override;
     void execute_again(Session& session, Call& call) override;
     void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) override;
@@ -132,8 +134,8 @@ class Dispatcher final : public Executor {
         std::uint64_t errors;
         std::size_t output_bytes;
     };
-    // Returns the nanoseconds that the command took.
-    std::uint64_t record(Session& session, Call& call, const Before& before, int db);
+    // Returns the nanoseconds that the command took, with those of its precomputation.
+    std::uint64_t record(Session& session, Call& call, const Before& before, int db, std::uint64_t sliced_ns);
     void publish(Call& call, int db);
     void report_key_changes();
     void advance_time(std::uint64_t took_ns);

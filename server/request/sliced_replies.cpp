@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/request/sliced_replies.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -60,11 +62,15 @@ class SlicedReplies::Job final : public ValuePin {
         written_bytes_ = 1;
     }
     [[nodiscard]] bool has_written() const { return written_bytes_ != 0; }
-    [[nodiscard]] bool is_muted() const { return reply_.muted(); }
+    // An error could not follow the first byte of a bulk string.
+    [[nodiscard]] bool may_write_first_byte() const {
+        return !has_written() && !reply_.muted() && kind_ != ReplyKind::bulk;
+    }
     void write_reply(Reply& out) {
         if (reply_.errors_written() != 0) return write_error(out);
         out.raw(header().substr(written_bytes_));
         out.output().append(std::move(elements));
+        if (kind_ == ReplyKind::bulk) out.raw("\r\n");
     }
 
     void keep_request(const Call& call) {
@@ -106,6 +112,7 @@ class SlicedReplies::Job final : public ValuePin {
             case ReplyKind::array: reply.array(output_.length); break;
             case ReplyKind::map: reply.map(output_.length); break;
             case ReplyKind::set: reply.set(output_.length); break;
+            case ReplyKind::bulk: reply.raw(fmt::format("${}\r\n", output_.length)); break;
         }
         iovec piece{};
         static_cast<void>(buffer.gather(&piece, 1));
@@ -140,9 +147,10 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
                             absl::FunctionRef<Steps(SlicedOutput&)> start) {
     Lane& lane = lanes_[entry == nullptr ? 0 : 1];
     auto job = std::make_unique<Job>(session_of(cx), kind, cx.keyspace.views);
-    if (!lane.is_free() && retried_ != &job->session) {
+    if (!lane.turns.is_free() && retried_ != &job->session) {
         if (entry != nullptr) --cx.keyspace.counters.hits;  // its turn looks the key up again
-        suspend(cx, *lane.queued.emplace_back(std::move(job)));
+        suspend(cx, *job);
+        enqueue(lane, std::move(job));
         return {};
     }
     job->begin(cx.db(), entry, start);
@@ -154,6 +162,7 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
         return {};
     }
     ++server_.stats.sliced_commands;
+    lane.turns.take();
     lane.running = std::move(job);
     suspend(cx, *lane.running);
     return {};
@@ -171,10 +180,14 @@ void SlicedReplies::suspend(Context& cx, Job& job) {
                                       .on_cancel = [this, id = session.id](bool) { cancel(id); }});
 }
 
+void SlicedReplies::enqueue(Lane& lane, const std::shared_ptr<Job>& job) {
+    lane.turns.enqueue(job->session.id, [this, &lane, job] { start(lane, job); });
+}
+
 void SlicedReplies::cancel(std::uint64_t session_id) {
     const auto is_cancelled = [session_id](const auto& job) { return job != nullptr && job->session.id == session_id; };
     for (Lane& lane : lanes_) {
-        server_.stats.sliced_commands_cancelled += std::erase_if(lane.queued, is_cancelled);
+        server_.stats.sliced_commands_cancelled += lane.turns.cancel(session_id);
         server_.stats.sliced_commands_cancelled += std::erase_if(lane.postponed, is_cancelled);
         if (!is_cancelled(lane.running)) continue;
         ++server_.stats.sliced_commands_cancelled;
@@ -184,47 +197,41 @@ void SlicedReplies::cancel(std::uint64_t session_id) {
     }
 }
 
-// Writers are resumed in the next iteration, and run in the one after it.
 std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_running(Lane& lane) {
-    if (lane.running->has_waiting_writer) lane.idle_iterations = 2;
+    lane.turns.release(lane.running->has_waiting_writer);
     lane.running->session.held_bytes = 0;
     return std::move(lane.running);
 }
 
 std::int64_t SlicedReplies::next_work_us() const {
     if (!has_work_) return kNeverUs;
-    if (std::ranges::all_of(lanes_, &Lane::is_free)) return requeue_us_;
-    const auto is_waiting = [](const Lane& lane) { return lane.running == nullptr && !lane.is_free(); };
-    return std::ranges::any_of(lanes_, is_waiting) ? 0 : pacer_.next_us();
+    if (std::ranges::any_of(lanes_, &SliceLane::has_work, &Lane::turns)) return 0;
+    const bool is_running = std::ranges::any_of(lanes_, [](const Lane& lane) { return lane.running != nullptr; });
+    return is_running ? pacer_.next_us() : requeue_us_;
 }
 
 void SlicedReplies::requeue_postponed() {
     requeue_us_ = kNeverUs;
     for (Lane& lane : lanes_) {
-        for (std::unique_ptr<Job>& job : std::exchange(lane.postponed, {})) lane.queued.push_back(std::move(job));
+        for (const std::shared_ptr<Job>& job : std::exchange(lane.postponed, {})) enqueue(lane, job);
     }
 }
 
 void SlicedReplies::run_slice() {
     if (requeue_us_ != kNeverUs && server_.clock.steady_us() >= requeue_us_) requeue_postponed();
-    for (Lane& lane : lanes_) {
-        if (lane.idle_iterations > 0) --lane.idle_iterations;
-        if (lane.idle_iterations == 0 && lane.running == nullptr && !lane.queued.empty()) start_next(lane);
-    }
+    for (Lane& lane : lanes_) lane.turns.work();
     if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
-    has_work_ = requeue_us_ != kNeverUs || !std::ranges::all_of(lanes_, &Lane::is_free);
+    has_work_ = requeue_us_ != kNeverUs || !std::ranges::all_of(lanes_, &SliceLane::is_free, &Lane::turns);
 }
 
-void SlicedReplies::start_next(Lane& lane) {
+void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
     constexpr std::int64_t kPostponeUs = 10'000;
-    std::unique_ptr<Job> job = std::move(lane.queued.front());
-    lane.queued.pop_front();
     retried_ = &job->session;
     const bool is_postponed = server_.waiters.retry(job->session.id, job->request);
     retried_ = nullptr;
     if (!is_postponed) return;
-    lane.postponed.push_back(std::move(job));
+    lane.postponed.push_back(job);
     requeue_us_ = std::min(requeue_us_, server_.clock.steady_us() + kPostponeUs);
 }
 
@@ -245,7 +252,7 @@ void SlicedReplies::probe_connection(Job& job) {
     Session& session = job.session;
     const bool gets_other_output = session.subscribed() || session.tracker != nullptr || session.monitor;
     if (session.input_bytes != 0) return;
-    if (job.has_written() || job.is_muted() || session.holds_reply || gets_other_output) return;
+    if (!job.may_write_first_byte() || session.holds_reply || gets_other_output) return;
     job.write_first_byte(session.reply);
 }
 

@@ -7,7 +7,8 @@
 //              `─ first slice ─┬─ complete: an ordinary reply
 //                              `─ suspended ─> work() ─> the reply
 //
-// There is one lane for scans of the keyspace and one for pinned values, so that a long KEYS does not delay the others.
+// There is one lane for scans of the keyspace and one for pinned values, so that a long KEYS does not delay the others. Precomputations
+// take their turns in the second.
 //
 // Invariants:
 //   1. A lane runs one command at a time. So unfinished replies take no more memory than blocking commands would.
@@ -26,6 +27,7 @@
 #include "datatypes/command/slicer.h"
 #include "protocol/base/slice_pacer.h"
 #include "server/core/scheduler.h"
+#include "server/request/slice_lane.h"
 #include "server/session/session.h"
 
 namespace keel {
@@ -51,21 +53,25 @@ class SlicedReplies final : public Slicer {
     // When work() has to be called next, by the steady clock.
     [[nodiscard]] std::int64_t next_work_us() const;
 
+    // For Precomputations. The lane gives turns from now until it is free.
+    [[nodiscard]] SliceLane& use_value_lane() {
+        has_work_ = true;
+        return lanes_[1].turns;
+    }
+
   private:
     class Job;
     struct Lane {
+        SliceLane turns;
         std::unique_ptr<Job> running;
-        std::deque<std::unique_ptr<Job>> queued;     // they have not started
-        std::deque<std::unique_ptr<Job>> postponed;  // their slot was paused, or their key locked, in their turn
-        int idle_iterations = 0;                     // invariant 2
-
-        [[nodiscard]] bool is_free() const { return running == nullptr && queued.empty() && idle_iterations == 0; }
+        std::deque<std::shared_ptr<Job>> postponed;  // their slot was paused, or their key locked, in their turn
     };
 
     void suspend(Context& cx, Job& job);
+    void enqueue(Lane& lane, const std::shared_ptr<Job>& job);
     void cancel(std::uint64_t session_id);
     void run_slice();
-    void start_next(Lane& lane);
+    void start(Lane& lane, const std::shared_ptr<Job>& job);
     void requeue_postponed();
     void continue_running(Lane& lane);
     static std::unique_ptr<Job> take_running(Lane& lane);

@@ -47,6 +47,7 @@ class CommandApplier : public repl::StreamTarget {
     void report_failure(const Call& call) { failures_.push_back({running_number_, describe_failure(call)}); }
 
     void resolve(Call& call) const;
+    [[nodiscard]] bool is_in_transaction() const { return queueing_; }
     // The commands since MULTI.
     [[nodiscard]] CommandQueue& open_transaction() { return queue_; }
 

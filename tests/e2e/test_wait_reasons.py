@@ -197,6 +197,14 @@ def read_view(start, cleanup):
                 has_run=lambda: run(server, "LLEN", "list") == slicing.LARGE + 1, others=1)
 
 
+def precomputation(start, cleanup):
+    server = start({"slice-delay": slicing.HOLD_US})
+    with server.client() as client:
+        slicing.fill(client, "set", "set")
+    return Wait(server, lambda ms: ["COPY", "set", "copy"], release=lambda: run(server, "CONFIG", "SET", "slice-delay", 0), reply=1,
+                has_run=lambda: run(server, "EXISTS", "copy") == 1)
+
+
 def session_read(start, cleanup):
     """The replica lags, because the replica between it and the primary is stopped."""
     primary = levels.single_voter(start, {"shutdown-timeout": 0})
@@ -228,7 +236,7 @@ def slot_handover(start, cleanup):
                 has_run=lambda: "errorstat_MOVED" in source.info("errorstats"))
 
 
-DEFERRED = (locked_keys, key_load_from_the_tier, key_load_from_a_store, read_view, slot_handover)
+DEFERRED = (locked_keys, key_load_from_the_tier, key_load_from_a_store, read_view, precomputation, slot_handover)
 tested = collections.defaultdict(set)  # event: names of reasons
 
 
@@ -392,7 +400,7 @@ def test_a_session_read_completes_with_another_primary(wait):
         assert_completes(wait, client)
 
 
-@reasons("role change", locked_keys, key_load_from_the_tier, read_view)
+@reasons("role change", locked_keys, key_load_from_the_tier, read_view, precomputation)
 def test_a_deferred_write_is_refused_after_a_role_change(wait):
     with suspended(wait) as (client, _):
         change_role(wait)

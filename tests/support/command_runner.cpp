@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 
 #include "datatypes/all_types.h"
+#include "datatypes/command/precomputation.h"
 #include "protocol/base/words.h"
 
 namespace keel::test {
@@ -80,13 +81,23 @@ std::string CommandRunner::run(Strings words) {
     cx_.first_key_at = first < views.size() ? first : 0;
     if (cx_.first_key_at != 0) cx_.first_key_hash = hash_key(views[first]);
     cx_.list = &list_;
-    cx_.first_word = 0;
     if (const Status status = command->run(cx_); !status) {
         CHECK(output_.empty());  // a command that refuses has written nothing
         CHECK(effects.empty());  // and changed nothing
         reply_.error(status.error());
     }
     return take_output();
+}
+
+std::unique_ptr<Precomputation> CommandRunner::plan(Bytes line) {
+    Strings words;
+    REQUIRE(split_words(line, words));
+    const std::vector<Bytes> views{words.begin(), words.end()};
+    cx_.args = Args{views, 1};
+    cx_.command = registry.find(views[0]);
+    cx_.first_key_at = 0;
+    PrecomputationInputs inputs{cx_};
+    return cx_.command->spec().precompute(cx_, inputs);
 }
 
 std::string CommandRunner::take_output() {

@@ -21,6 +21,7 @@
 #pragma once
 
 #include <initializer_list>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,9 @@ class CommandRunner : private KeyspaceListener {
     std::string operator()(Bytes line);
     std::string run(std::initializer_list<Bytes> words) { return run(Strings{words.begin(), words.end()}); }
     std::string run(Strings words);
+
+    // The Precomputation of a command; null if it has none.
+    [[nodiscard]] std::unique_ptr<Precomputation> plan(Bytes line);
 
     // "set k" for each event, in order.
     [[nodiscard]] Strings events() const;

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Measures stalls during snapshots and long commands, in keel, Redis 8.8 and Valkey, and prints Markdown tables.
 
-    tools/bench snapshots [--only small,large,zset,hash,keys,latency] [--scale F] [--sizes NAME=N,...] [--rounds N]
+    tools/bench snapshots [--only small,large,zset,hash,keys,latency,commands] [--scale F] [--sizes NAME=N,...] [--rounds N]
                           [--seconds S] [--server BINARY] [--redis88 BINARY] [--valkey BINARY]
 
 small, large  slices during BGSAVE, BGREWRITEAOF and a full sync of 1 and 40 million keys
@@ -9,6 +9,7 @@ zset          the same with a sorted set of 10 million members that two clients 
 hash          slices during HGETALL of a million fields
 keys          slices during KEYS over 10 million keys (the size `medium`), with 10 matches and with all
 latency       p99.9 with and without BGSAVE of the same 10 million keys, and the time to save
+commands      slices during set operations, SORT, COPY, DUMP and range removals on 500,000 elements, and JSON.GET of 6 MB
 
 A slice is the main thread's CPU time between two polls for client requests (slice_timer.py). Every measurement runs under
 an open-loop load of 10,000 requests/s, half of them SETs of random keys. Each round of slices is followed by a baseline of
@@ -30,11 +31,12 @@ from .checks import wait_until
 from .launcher import interrupt_on_sigterm, temporary_directory
 from .machine import LOAD_CORE, data_file_system, output_of
 from .results import print_markdown_table
+from .long_commands import LONG_COMMANDS, SCRATCH, fill_inputs, run_and_discard
 from .slice_timer import compile_library
 from .snapshot_workloads import COLLECTION, Server, busy_load_core, full_sync, open_loop_load, read_array, sorted_set_writers, take_snapshot
 
-KINDS = ["small", "large", "zset", "hash", "keys", "latency"]
-SIZES = {"small": 1_000_000, "large": 40_000_000, "zset": 10_000_000, "hash": 1_000_000, "medium": 10_000_000}
+KINDS = ["small", "large", "zset", "hash", "keys", "latency", "commands"]
+SIZES = {"small": 1_000_000, "large": 40_000_000, "zset": 10_000_000, "hash": 1_000_000, "medium": 10_000_000, "commands": 500_000}
 MIN_SIZE = 1000
 OTHER_KEYS = 10_000  # for the load, if the data set is one collection
 FORK_SECONDS = 2
@@ -115,10 +117,12 @@ class Measurements:
                 time.sleep(0.15)  # one more cron cycle, which may free what the operation used
         return Round(seconds, slices_us, max(latencies, default=0))
 
-    def add_slices(self, name: str, title: str, rounds: int, operation: Callable[[], None]) -> None:
+    def add_slices(self, name: str, title: str, rounds: int, operation: Callable[[], None],
+                   prepare: Callable[[], None] = lambda: None) -> None:
         active: List[Round] = []
         idle: List[Round] = []
         for _ in range(rounds):
+            prepare()
             active.append(self.run_round(operation))
             self.server.kill_children()  # of a BGSAVE that is measured only in part
             with busy_load_core():
@@ -139,6 +143,15 @@ class Measurements:
     def add_command(self, elements: int, *command: str) -> None:
         self.add_slices(self.name, "`%s`" % " ".join(command), self.options.rounds if self.is_keel else 1,
                         partial(read_array, self.server, elements, *command))
+
+    def add_long_command(self, command: str) -> None:
+        def prepare() -> None:
+            self.server.do("DEL", SCRATCH)
+            if command.startswith("ZREM"):
+                self.server.do("COPY", "zset", SCRATCH)
+            time.sleep(0.1)
+        self.add_slices(self.name, "`%s`" % command, self.options.rounds if self.is_keel else 1,
+                        partial(run_and_discard, self.server, command.split()), prepare)
 
     def measure_latency(self, operation: Callable[[], None]) -> Dict[str, float]:
         """The medians of the rounds."""
@@ -178,6 +191,11 @@ def measure_data_set(measurements: Measurements, data_set: str, only: List[str])
     if data_set == "hash":
         measurements.server.fill_collection("HSET", size)
         measurements.add_command(2 * size, "HGETALL", COLLECTION)
+    elif data_set == "commands":
+        fill_inputs(measurements.server, size, has_json=measurements.is_keel)
+        for command in LONG_COMMANDS:
+            if measurements.is_keel or not command.startswith("JSON"):
+                measurements.add_long_command(command.format(quarter=size // 4, few=size // 64 + 500))
     elif data_set == "medium":
         if "keys" in only:
             measurements.add_command(10, "KEYS", "*:12?")
@@ -224,7 +242,7 @@ def run(options: Options, only: List[str]) -> Dict[str, List[Row]]:
         library = compile_library(str(temporary_directory(cleanup)))
         for data_set in dict.fromkeys("medium" if kind in ("keys", "latency") else kind for kind in only):
             size = options.sizes[data_set]
-            unit = {"zset": "members", "hash": "fields"}.get(data_set, "keys")
+            unit = {"zset": "members", "hash": "fields", "commands": "elements"}.get(data_set, "keys")
             data = "{:,} {}".format(size, unit)
             for name, binary in servers.items():
                 print("measuring: %s, %s" % (data, name), file=sys.stderr)

@@ -2,10 +2,13 @@
 //
 // JSON.GET and JSON.MGET, which reply with JSON text. A legacy path yields its first match, and JSONPath an array of
 // all matches. In RESP3, JSON.GET can also reply with native types.
+#include <string>
 #include <unordered_set>
 
+#include "datatypes/command/slicer.h"
 #include "datatypes/encodings/hash.h"
 #include "datatypes/json/commands/common.h"
+#include "datatypes/json/external.h"
 #include "datatypes/json/parser.h"
 #include "datatypes/json/path/budget.h"
 #include "datatypes/json/printer.h"
@@ -38,21 +41,74 @@ Status print_projection(Printer& printer, Node root, const Path& path, jsonpath:
     return {};
 }
 
-Status print_matches(Printer& printer, Node root, const Path& path, bool legacy, jsonpath::Budget* shared = nullptr) {
-    if (path.is_projection()) return print_projection(printer, root, path, shared);
-    Matches matches{Matches::Locations::omitted};
-    KEEL_TRY(path.select(root, matches, shared));
-    if (legacy) {
-        if (matches.empty()) return kMissingPath;
-        printer.value(matches[0].node);
-        return {};
-    }
+// A legacy path has a match.
+void print_selected(Printer& printer, const Matches& matches, bool legacy) {
+    if (legacy) return printer.value(matches[0].node);
     printer.open(Kind::array);
     for (const Match& match : matches) {
         printer.element();
         printer.value(match.node);
     }
     printer.close(Kind::array);
+}
+
+Status print_matches(Printer& printer, Node root, const Path& path, bool legacy, jsonpath::Budget* shared = nullptr) {
+    if (path.is_projection()) return print_projection(printer, root, path, shared);
+    Matches matches{Matches::Locations::omitted};
+    KEEL_TRY(path.select(root, matches, shared));
+    if (legacy && matches.empty()) return kMissingPath;
+    print_selected(printer, matches, legacy);
+    return {};
+}
+
+// The same as print_selected(). A step ends with text that the caller must consume.
+Steps print_selected_in_steps(Printer& printer, const Matches& matches, bool legacy) {
+    if (!legacy) printer.open(Kind::array);
+    for (const Match& match : matches) {
+        if (!legacy) printer.element();
+        KEEL_AWAIT(printer.value_in_steps(match.node));
+        if (legacy) co_return;
+        if (printer.text().size() >= Printer::kStepBytes) co_await kEndOfStep;
+    }
+    printer.close(Kind::array);
+}
+
+Steps reply_in_steps(Matches matches, bool legacy, Layout arguments, RequestBudget budget, SlicedOutput& out) {
+    const std::string indent{arguments.indent};  // the first step runs while the arguments exist
+    const std::string newline{arguments.newline};
+    const std::string space{arguments.space};
+    Printer printer{{indent, newline, space}, budget.max_reply_bytes()};
+    Steps printing = print_selected_in_steps(printer, matches, legacy);
+    for (bool has_more = true; has_more;) {
+        has_more = printing.step();
+        if (const Status fits = budget.check_reply(out.length + printer.text().size()); !fits) {
+            out.reply.error(fits.error());
+            co_return;
+        }
+        out.append_to_bulk(printer.text());
+        printer.consume(printer.text().size());
+        if (has_more) co_await kEndOfStep;
+    }
+}
+
+// For a path that is no projection, in a large document.
+[[gnu::noinline]] Status reply_from_large(Context& cx, const Entry& entry, const Path& path, const Layout& layout) {
+    const Node root = root_of(entry.payload());
+    const RequestBudget budget = budget_for(cx, root);
+    Matches matches{Matches::Locations::omitted};
+    KEEL_TRY(path.select(root, matches));
+    if (path.is_legacy() && matches.empty()) return kMissingPath;
+    std::size_t bytes = 0;
+    for (const Match& match : matches) bytes += memory_of(match.node);
+    if (bytes >= kLongReplyBytes && may_slice(cx)) {
+        return cx.slicer->reply(cx, ReplyKind::bulk, &entry, [&](SlicedOutput& out) {
+            return reply_in_steps(std::move(matches), path.is_legacy(), layout, budget, out);
+        });
+    }
+    Printer printer{layout, budget.max_reply_bytes()};
+    print_selected(printer, matches, path.is_legacy());
+    KEEL_TRY(budget.check_reply(printer.text().size()));
+    cx.reply().bulk(printer.text());
     return {};
 }
 
@@ -165,6 +221,8 @@ Status json_get(Context& cx) {
     Printer printer{layout, budget.max_reply_bytes()};
     if (paths.size() == 1) {
         KEEL_TRY(const Path& path, parse_path(cx, paths.front()));
+        if (memory_of(root) >= kLongReplyBytes && !path.is_projection())
+            return reply_from_large(cx, *entry, path, layout);
         KEEL_TRY(print_matches(printer, root, path, path.is_legacy()));
     } else {
         KEEL_TRY(print_several_paths(cx, printer, root, paths));

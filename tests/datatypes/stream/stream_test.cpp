@@ -153,7 +153,8 @@ TEST_CASE("stream: beside a map, thousands of steps", "[stream]") {
         }
         check_equal(play.stream, play.model);
         CHECK(play.stream.entries_added == play.added);
-        const Stream copy{play.stream};
+        Stream copy;
+        copy.copy_from(play.stream).finish();
         check_equal(copy, play.model);
     }
     while (!play.model.empty()) play.erase();

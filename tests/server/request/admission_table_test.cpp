@@ -49,7 +49,8 @@ struct FakeParts {
     static Status check_permissions(Session& /*session*/, const Call& /*call*/, acl::Where /*where*/) {
         return Error{"NOPERM"};
     }
-    // ConsistencyGate, KeyGate, and the parts that are null
+    // ConsistencyGate, KeyGate, Precomputations, and the parts that are null
+    static void note_request(const Session& /*session*/) {}
     static Result<Ran> admit(Session& /*session*/, auto&&... /*request*/) { return Ran::done; }
     [[nodiscard]] static bool has_cold_value(auto&&... /*request*/) { return false; }
     [[nodiscard]] static bool must_stream_wait(Footprint& /*footprint*/) { return false; }
@@ -83,7 +84,7 @@ struct FakeServer {
     Role role;
     bool loads_keys = false;
     FakeParts replicator, failover, loading, snapshots, append_log, audit, migrations, write_gate, waiters;
-    FakeParts evictor, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels;
+    FakeParts evictor, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels, precomputations;
     FakeParts* namespace_limits = nullptr;
     FakeParts* feeds = nullptr;
     FakeParts* tier = nullptr;

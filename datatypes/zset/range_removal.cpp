@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/zset/range_removal.h"
+
+#include <array>
+#include <utility>
+
+namespace keel::zset {
+
+namespace {
+constexpr std::size_t kRemovedPerStep = 128;
+}  // namespace
+
+bool RangeRemoval::is_worthwhile(const ZSetView& set, Ranks ranks) {
+    constexpr std::size_t kMinRemoved = 2 * kPrecomputedElements;
+    constexpr std::size_t kMaxCopiedPerRemoved = 64;
+    return set.is_big() && ranks.count >= kMinRemoved && ranks.count >= set.size() / kMaxCopiedPerRemoved &&
+           ranks.count < set.size();
+}
+
+RangeRemoval::~RangeRemoval() {
+    if (!is_applied_) return;
+    order_.each(order_.at(ranks_.from), ranks_.count, false, [](const Member& member, double /*score*/) {
+        Member::release(const_cast<Member*>(&member));
+        return true;
+    });
+}
+
+Steps RangeRemoval::compute() {
+    for (std::uint64_t cursor = 0; (cursor = table_.copy_part(set_.table, cursor)) != 0;) co_await kEndOfStep;
+    KEEL_AWAIT(for_parts(ranks_.count, kRemovedPerStep,
+                         [this](std::size_t from, std::size_t to) { remove_from_table(from, to); }));
+    KEEL_AWAIT(order_.copy_without(set_.order, ranks_.from, ranks_.count));
+}
+
+// The positions count from the start of the range.
+void RangeRemoval::remove_from_table(std::size_t from, std::size_t to) {
+    std::array<std::pair<const Member*, std::uint64_t>, kRemovedPerStep> hashed;
+    std::size_t count = 0;
+    set_.order.each(set_.order.at(ranks_.from + from), to - from, false, [&](const Member& member, double /*score*/) {
+        const std::uint64_t hash = hash_bytes(member.text());
+        table_.prefetch_line(hash);
+        hashed[count++] = {&member, hash};
+        removed_bytes_ += member.allocated_bytes();
+        return true;
+    });
+    for (const auto& [member, hash] : std::span{hashed}.first(count)) table_.erase_item(member, hash);
+}
+
+void RangeRemoval::apply(Big& set) {
+    KEEL_CHECK(&set == &set_ && table_.size() == order_.size());
+    std::swap(set.table, table_);
+    std::swap(set.order, order_);
+    set.member_bytes -= removed_bytes_;
+    is_applied_ = true;
+}
+
+}  // namespace keel::zset

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/request/precomputation_job.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "server/metrics/cycle_clock.h"
+
+namespace keel {
+
+PrecomputationJob::Input::Input(PrecomputationJob& job, Database& db, const PrecomputationInputs::Input& input)
+    : job_(job), key_(input.key) {
+    if (input.entry != nullptr) pin(db.read_views(), input.entry->value());
+}
+
+bool PrecomputationJob::Input::is_current(KeyReader find) const {
+    const Entry* const entry = find(Key{key_});
+    return is_pinned() ? entry != nullptr && entry->value().payload == pinned_value().payload : entry == nullptr;
+}
+
+PrecomputationJob::PrecomputationJob(Context& cx, const PrecomputationInputs& inputs,
+                                     std::unique_ptr<Precomputation> computation, LazyFree& lazy_free)
+    : views_(cx.keyspace.views),
+      lazy_free_(lazy_free),
+      words_(cx.args.words().begin(), cx.args.words().end()),
+      protocol_(cx.reply().protocol()),
+      computation_(std::move(computation)) {
+    for (const PrecomputationInputs::Input& input : inputs.all()) inputs_.emplace_back(*this, cx.db(), input);
+}
+
+PrecomputationJob::~PrecomputationJob() {
+    if (computation_) static_cast<void>(release());
+}
+
+void PrecomputationJob::run_slice(SlicePacer& pacer) {
+    const auto step = [this] {
+        const std::uint64_t started = CycleClock::ticks();
+        if (!std::exchange(has_started_, true)) steps_ = computation_->compute();
+        const bool has_more = steps_.step();
+        ticks_ += CycleClock::ticks() - started;
+        return has_more;
+    };
+    if (!memory_.measure([&] { return pacer.run(step); })) state_ = State::done;
+    views_.retained_bytes -= std::exchange(held_bytes_, memory_.bytes());
+    views_.retained_bytes += held_bytes_;
+}
+
+bool PrecomputationJob::is_for(const Context& cx, KeyReader find) const {
+    return state_ != State::spoiled && protocol_ == cx.reply().protocol() &&
+           std::ranges::equal(words_, cx.args.words()) &&
+           std::ranges::all_of(inputs_, [find](const Input& input) { return input.is_current(find); });
+}
+
+std::shared_ptr<Precomputation> PrecomputationJob::release() {
+    spoil();
+    views_.retained_bytes -= held_bytes_;
+    const auto free_later = [&lazy_free = lazy_free_, steps = std::make_shared<Steps>(std::move(steps_)),
+                             held_bytes = std::exchange(held_bytes_, 0)](Precomputation* computation) {
+        const auto free_now = [steps, computation] {
+            *steps = {};
+            delete computation;
+        };
+        lazy_free.submit(0, free_now, held_bytes + computation->garbage_bytes());
+    };
+    return {computation_.release(), free_later};
+}
+
+bool PrecomputationJob::stop_delaying_writers() {
+    if (std::exchange(delays_writers_, false)) views_.release();
+    return has_waiting_writer_;
+}
+
+void PrecomputationJob::spoil() {
+    state_ = State::spoiled;
+    for (Input& input : inputs_) input.unpin();
+}
+
+}  // namespace keel

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// PrecomputationJob: one Precomputation, with the request that it is for and the pins on its inputs.
+//
+// Invariants:
+//   1. A pinned value is not modified or freed, so its address proves that a key still holds it unchanged.
+//   2. A job is spoiled before an input is modified. It then holds no pin, and takes no further step.
+//   3. What its steps have allocated does not count for maxmemory, until a handler has taken the result.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "datatypes/command/precomputation.h"
+#include "protocol/base/memory_meter.h"
+#include "protocol/base/slice_pacer.h"
+
+namespace keel {
+
+class PrecomputationJob {
+  public:
+    enum class State : std::uint8_t { running, done, spoiled };
+
+    // `cx` is that of the plan.
+    PrecomputationJob(Context& cx, const PrecomputationInputs& inputs, std::unique_ptr<Precomputation> computation,
+                      LazyFree& lazy_free);
+    ~PrecomputationJob();
+    PrecomputationJob(const PrecomputationJob&) = delete;
+    PrecomputationJob& operator=(const PrecomputationJob&) = delete;
+
+    [[nodiscard]] State state() const { return state_; }
+    void run_slice(SlicePacer& pacer);
+    // Whether it is for this request, and `find` returns the values that it reads.
+    [[nodiscard]] bool is_for(const Context& cx, KeyReader find) const;
+    // Ends the job. The result is freed in the background when its last owner drops it.
+    [[nodiscard]] std::shared_ptr<Precomputation> release();
+    [[nodiscard]] std::uint64_t ticks() const { return ticks_; }
+
+    // From now on, a write to an input spoils the job instead of waiting. Returns whether a writer has waited.
+    bool stop_delaying_writers();
+
+  private:
+    class Input final : public ValuePin {
+      public:
+        Input(PrecomputationJob& job, Database& db, const PrecomputationInputs::Input& input);
+        void hurry() override { job_.has_waiting_writer_ = true; }
+        void finish() override { job_.spoil(); }
+        [[nodiscard]] bool delays_writers() const override { return job_.delays_writers_; }
+        [[nodiscard]] bool is_current(KeyReader find) const;
+        using ValuePin::unpin;
+
+      private:
+        PrecomputationJob& job_;
+        const std::string key_;
+    };
+
+    void spoil();
+
+    ReadViewState& views_;
+    LazyFree& lazy_free_;
+    const std::vector<std::string> words_;
+    const int protocol_;
+    std::deque<Input> inputs_;
+    std::unique_ptr<Precomputation> computation_;
+    Steps steps_;
+    MemoryMeter memory_;
+    std::uint64_t held_bytes_ = 0;  // its part of ReadViewState::retained_bytes
+    std::uint64_t ticks_ = 0;
+    State state_ = State::running;
+    bool has_started_ = false;
+    bool delays_writers_ = true;
+    bool has_waiting_writer_ = false;
+};
+
+}  // namespace keel

@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/request/precomputations.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conf/settings/observation.h"
+#include "server/request/precomputation_job.h"
+#include "server/server.h"
+
+namespace keel {
+
+namespace {
+
+// Longer than the slices of a reply, because writers of the inputs wait for the whole job.
+constexpr std::int64_t kJobSliceUs = 250;
+// A readmitted request normally comes in the next iteration. If it is refused, it never does.
+constexpr int kMaxIdleIterations = 16;
+// For a request that has to wait for something else.
+constexpr std::int64_t kResultKeptUs = 1'000'000;
+
+}  // namespace
+
+Precomputations::Slot::Slot(const Server& server)
+    : pacer(server.clock, server.settings.debug.slice_delay_us, kJobSliceUs) {}
+
+bool Precomputations::Slot::is_running() const { return job && job->state() == PrecomputationJob::State::running; }
+
+Precomputations::Precomputations(Server& server) : server_(server), client_(server), stream_(server) {}
+
+Precomputations::~Precomputations() = default;
+
+// ---- Requests
+
+bool Precomputations::may_be_long(const Call& call, int db) {
+    constexpr std::size_t kMinBytes = std::size_t{32} * 1024;
+    const KeyTable& table = server_.keyspace.db(db).table();
+    std::size_t bytes = 0;
+    const auto add = [&](std::size_t index) {
+        const Bytes key = call.words[index];
+        const Entry* const entry = table.find(key, index == call.first_key_at ? call.first_key_hash : hash_key(key));
+        if (entry != nullptr && !entry->is_string()) bytes += estimated_bytes(entry->value());
+    };
+    if (call.command->spec().keys.count == 1 && !call.command->is(Flag::movablekeys) &&
+        call.command->first_key() == call.command->last_key()) {
+        add(call.first_key_at);
+    } else if (call.command->find_keys(call.words, keys_)) {
+        for (const KeyPosition& key : keys_.all()) add(key.index);
+    }
+    return bytes >= kMinBytes;
+}
+
+Context Precomputations::context_for(Session& session, const Call& call, int db) const {
+    Context cx = server_.dispatcher.context();
+    cx.args = Args{call.words, 1, session.is_obeyed};
+    cx.command = call.command;
+    cx.caller = &session;
+    cx.out = &session.reply;
+    cx.database = &server_.keyspace.db(db);
+    cx.first_key_at = 0;
+    cx.list = nullptr;
+    return cx;
+}
+
+bool Precomputations::has_job_for(const Slot& slot, const Session& session, const Context& cx) {
+    PrecomputationInputs inputs{cx};
+    return slot.belongs_to(session) && slot.job &&
+           slot.job->is_for(cx, [&](const Key& key) { return inputs.read(key); });
+}
+
+std::unique_ptr<Precomputation> Precomputations::plan(Session& session, Context& cx, PrecomputationInputs& inputs) {
+    auto computation = session.precomputations < kMaxAttempts ? cx.command->spec().precompute(cx, inputs) : nullptr;
+    if (!computation) session.precomputations = 0;
+    return computation;
+}
+
+void Precomputations::start(Slot& slot, Session& session, Context& cx, const PrecomputationInputs& inputs,
+                            std::unique_ptr<Precomputation> computation) {
+    clear(slot);
+    slot.session = &session;
+    slot.session_id = session.id;
+    slot.job = std::make_unique<PrecomputationJob>(cx, inputs, std::move(computation), server_.lazy_free);
+    slot.is_awaited = true;
+    if (session.precomputations++ == 0) ++server_.stats.sliced_commands;
+}
+
+Result<Ran> Precomputations::admit(Session& session, const Call& call) {
+    if (session.deny_blocking || session.is_obeyed || session.in_transaction()) return Ran::done;
+    const bool is_known = client_.belongs_to(session);
+    if (!is_known && !may_be_long(call, session.db_index)) [[likely]] {
+        session.precomputations = 0;
+        return Ran::done;
+    }
+    Context cx = context_for(session, call, session.db_index);
+    if (has_job_for(client_, session, cx)) return Ran::done;
+    const bool has_turn = is_known && !client_.job;
+    if (is_known) clear(client_);
+    PrecomputationInputs inputs{cx};
+    auto computation = plan(session, cx, inputs);
+    if (!computation) return Ran::done;
+    SliceLane& lane = server_.sliced_replies.use_value_lane();
+    if (has_turn || lane.is_free()) {
+        start(client_, session, cx, inputs, std::move(computation));
+        lane.take();
+        client_.has_lane = true;
+    } else {
+        lane.enqueue(session.id, [this, id = session.id] { invite(id); });
+    }
+    server_.waiters.defer(session, WaitReason::precomputation);
+    return Ran::parked;
+}
+
+// The request passes all checks again before its job starts.
+void Precomputations::invite(std::uint64_t session_id) {
+    const Session* const session = server_.clients.find(session_id);
+    if (session == nullptr || session->closing) return;
+    clear(client_);
+    client_.session = session;
+    client_.session_id = session_id;
+    server_.sliced_replies.use_value_lane().take();
+    client_.has_lane = true;
+    server_.waiters.readmit(session_id);
+}
+
+bool Precomputations::must_stream_wait(Session& primary, const Call& call, int db) {
+    Context cx = context_for(primary, call, db);
+    if (has_job_for(stream_, primary, cx)) return stream_.is_running();
+    clear(stream_);
+    PrecomputationInputs inputs{cx};
+    auto computation = plan(primary, cx, inputs);
+    if (!computation) return false;
+    start(stream_, primary, cx, inputs, std::move(computation));
+    static_cast<void>(stream_.job->stop_delaying_writers());
+    return true;
+}
+
+void Precomputations::note_request(const Session& session) {
+    if (client_.belongs_to(session) && client_.job) release_lane(client_);
+}
+
+std::shared_ptr<Precomputation> Precomputations::take(Context& cx) {
+    Session& session = session_of(cx);
+    Slot& slot = stream_.belongs_to(session) ? stream_ : client_;
+    if (!slot.belongs_to(session) || !slot.job) [[likely]]
+        return nullptr;
+    std::shared_ptr<Precomputation> result;
+    if (!slot.is_running() && slot.job->is_for(cx, [&cx](const Key& key) { return cx.db().peek(key); })) {
+        session.sliced_ns = CycleClock::ns(slot.job->ticks());
+        result = slot.job->release();
+    }
+    session.precomputations = 0;
+    clear(slot);
+    return result;
+}
+
+// ---- Slices
+
+void Precomputations::run_slices() {
+    if (client_.is_running()) {
+        const Session* const session = server_.clients.find(client_.session_id);
+        if (session == nullptr || session->closing) {
+            ++server_.stats.sliced_commands_cancelled;
+            clear(client_);
+        }
+    }
+    if (client_.session != nullptr) advance(client_);
+    if (stream_.session != nullptr) advance(stream_);
+}
+
+void Precomputations::advance(Slot& slot) {
+    if (slot.is_running()) slot.job->run_slice(slot.pacer);
+    if (slot.is_running()) return;
+    resume_request(slot);
+    if (slot.job && slot.job->state() == PrecomputationJob::State::spoiled) return clear(slot);
+    if (slot.expires_us == kNeverUs) {
+        if (++slot.idle_iterations < kMaxIdleIterations) return;
+        if (!slot.job) return clear(slot);
+        release_lane(slot);
+        slot.expires_us = server_.clock.steady_us() + kResultKeptUs;
+    } else if (server_.clock.steady_us() >= slot.expires_us) {
+        clear(slot);
+    }
+}
+
+void Precomputations::resume_request(Slot& slot) {
+    if (!std::exchange(slot.is_awaited, false)) return;
+    if (&slot == &client_) return server_.waiters.readmit(slot.session_id);
+    ReadViewState& views = server_.keyspace.views;
+    views.has_waiting_writer = true;
+    views.release();
+}
+
+void Precomputations::release_lane(Slot& slot) {
+    if (!std::exchange(slot.has_lane, false)) return;
+    server_.sliced_replies.use_value_lane().release(slot.job && slot.job->stop_delaying_writers());
+}
+
+void Precomputations::clear(Slot& slot) {
+    resume_request(slot);
+    release_lane(slot);
+    slot.job.reset();
+    slot.pacer.restart();
+    slot.session = nullptr;
+    slot.idle_iterations = 0;
+    slot.expires_us = kNeverUs;
+}
+
+std::int64_t Precomputations::next_slice_us() const {
+    const auto next_us = [](const Slot& slot) -> std::int64_t {
+        if (slot.session == nullptr) return kNeverUs;
+        if (slot.is_running()) return slot.pacer.next_us();
+        return slot.expires_us == kNeverUs ? 0 : slot.expires_us;
+    };
+    return std::min(next_us(client_), next_us(stream_));
+}
+
+}  // namespace keel

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Computes the results of long commands before they start (datatypes/command/precomputation.h).
+//
+//     request ─> admit() ─> deferred ─> its turn ─> slices ─> readmitted ─> all checks again ─> handler ─> take()
+//
+// A client's job shares a lane with the sliced replies, and writers of its inputs wait. The replication stream has a job of
+// its own, which waits for no lane and delays no writer.
+//
+// Invariants:
+//   1. The request has not started before its handler runs, and that runs once. So it is atomic, and passes every check at
+//      the moment at which it takes effect.
+//   2. No writer waits for a request that itself waits for anything but its job.
+//   3. A request is computed at most kMaxAttempts times. Then it runs at once.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "datatypes/command/precomputation.h"
+#include "protocol/base/slice_pacer.h"
+#include "server/core/footprint.h"
+#include "server/core/scheduler.h"
+
+namespace keel {
+
+class PrecomputationJob;
+struct Server;
+
+class Precomputations final : public PrecomputedResults {
+  public:
+    explicit Precomputations(Server& server);
+    ~Precomputations();
+    Precomputations(const Precomputations&) = delete;
+    Precomputations& operator=(const Precomputations&) = delete;
+
+    // ---- For valid calls of commands that have CommandSpec::precompute
+
+    // False if its values are small. It costs a lookup of each key.
+    [[nodiscard]] bool may_be_long(const Call& call, int db);
+    // Ran::parked: the client was deferred.
+    Result<Ran> admit(Session& session, const Call& call);
+    // For the next command of the replication stream. ReadViewState::releases grows when it should ask again.
+    [[nodiscard]] bool must_stream_wait(Session& primary, const Call& call, int db);
+
+    // Before the session's request asks for keys, which its own job must not delay.
+    void note_request(const Session& session);
+    [[nodiscard]] std::shared_ptr<Precomputation> take(Context& cx) override;
+
+    void work() {
+        if (client_.session != nullptr || stream_.session != nullptr) [[unlikely]]
+            run_slices();
+    }
+    // When work() has to be called next, by the steady clock.
+    [[nodiscard]] std::int64_t next_work_us() const {
+        return client_.session == nullptr && stream_.session == nullptr ? kNeverUs : next_slice_us();
+    }
+
+  private:
+    static constexpr std::uint8_t kMaxAttempts = 3;
+
+    struct Slot {
+        explicit Slot(const Server& server);
+
+        const Session* session = nullptr;  // only compared: a client may have gone. Null: the slot is empty
+        std::uint64_t session_id = 0;
+        std::unique_ptr<PrecomputationJob> job;  // null while a client is invited to its turn
+        SlicePacer pacer;
+        bool has_lane = false;
+        bool is_awaited = false;  // the request waits for this job
+        int idle_iterations = 0;  // since the request could have come
+        std::int64_t expires_us = kNeverUs;
+
+        [[nodiscard]] bool belongs_to(const Session& other) const {
+            return session == &other && session_id == other.id;
+        }
+        [[nodiscard]] bool is_running() const;
+    };
+
+    [[nodiscard]] Context context_for(Session& session, const Call& call, int db) const;
+    [[nodiscard]] static bool has_job_for(const Slot& slot, const Session& session, const Context& cx);
+    [[nodiscard]] std::unique_ptr<Precomputation> plan(Session& session, Context& cx, PrecomputationInputs& inputs);
+    void start(Slot& slot, Session& session, Context& cx, const PrecomputationInputs& inputs,
+               std::unique_ptr<Precomputation> computation);
+    void invite(std::uint64_t session_id);
+    void run_slices();
+    void advance(Slot& slot);
+    void resume_request(Slot& slot);
+    void release_lane(Slot& slot);
+    void clear(Slot& slot);
+    [[nodiscard]] std::int64_t next_slice_us() const;
+
+    Server& server_;
+    Slot client_;
+    Slot stream_;
+    KeyList keys_;
+};
+
+}  // namespace keel

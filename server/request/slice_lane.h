@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// SliceLane: lets sliced commands run one at a time, in the order of their arrival.
+//
+// Invariant: if a writer has waited for a command, the next one does not start until that writer has had its turn.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <utility>
+
+namespace keel {
+
+class SliceLane {
+  public:
+    [[nodiscard]] bool is_free() const { return !is_taken_ && queue_.empty() && idle_iterations_ == 0; }
+    // Whether work() has something to do.
+    [[nodiscard]] bool has_work() const { return !is_taken_ && !is_free(); }
+
+    // If it is free, or in a turn.
+    void take() { is_taken_ = true; }
+    // Writers are resumed in the next iteration, and run in the one after it.
+    void release(bool has_waiting_writer) {
+        is_taken_ = false;
+        if (has_waiting_writer) idle_iterations_ = 2;
+    }
+
+    // `turn` may take the lane.
+    void enqueue(std::uint64_t session_id, std::function<void()> turn) {
+        queue_.emplace_back(session_id, std::move(turn));
+    }
+    // Returns how many turns the session had queued.
+    std::size_t cancel(std::uint64_t session_id) {
+        return std::erase_if(queue_, [session_id](const auto& queued) { return queued.first == session_id; });
+    }
+
+    // Once per event-loop iteration.
+    void work() {
+        if (idle_iterations_ > 0) --idle_iterations_;
+        if (idle_iterations_ > 0 || is_taken_ || queue_.empty()) return;
+        const std::function<void()> turn = std::move(queue_.front().second);
+        queue_.pop_front();
+        turn();
+    }
+
+  private:
+    std::deque<std::pair<std::uint64_t, std::function<void()>>> queue_;
+    int idle_iterations_ = 0;
+    bool is_taken_ = false;
+};
+
+}  // namespace keel
