@@ -21,12 +21,12 @@ void EffectStream::begin() {
 
 void EffectStream::end() {
     KEEL_DCHECK(depth_ > 0);
-    if (--depth_ == 0 && commands_ > 1) out_ += kExec;
+    if (--depth_ == 0 && commands_ > 1) out_.text() += kExec;
 }
 
 void EffectStream::split() {
     if (!in_unit()) return;
-    if (commands_ > 1) out_ += kExec;
+    if (commands_ > 1) out_.text() += kExec;
     commands_ = 0;
 }
 
@@ -36,7 +36,7 @@ void EffectStream::next(int db) {
     // Late, so that a unit of one command costs nothing: the first command moves over for it.
     if (commands_ == 1) out_.insert(first_, kMulti);
     if (db != selected_) {
-        append_request(out_, {"SELECT", integer_text(db)});
+        append_request(out_.text(), {"SELECT", integer_text(db)});
         selected_ = db;
     }
     if (commands_++ == 0) first_ = out_.size();
@@ -44,24 +44,23 @@ void EffectStream::next(int db) {
 
 void EffectStream::command(int db, Bytes resp) {
     next(db);
-    out_ += resp;
+    out_.text() += resp;
 }
 
-void EffectStream::command(int db, std::span<const Bytes> words) {
+void EffectStream::command(int db, const Words& words) {
     next(db);
-    append_request(out_, words);
+    append_request(out_, words.all, words.block_of);
 }
 
 void EffectStream::cut(std::size_t size) {
     KEEL_DCHECK(!in_unit() && size <= out_.size());
-    out_.resize(size);
+    out_.truncate(size);
     reselect();  // what was cut off may have chosen another one
 }
 
 void EffectStream::clear() {
     KEEL_DCHECK(!in_unit());
-    if (out_.capacity() > kMostIdleBytes) clear_and_free(out_);
-    out_.clear();
+    out_.clear(kMostIdleBytes);
 }
 
 }  // namespace keel

@@ -6,7 +6,7 @@
 //     begin(); command(0, "*3 SET a 1"); end();                          SELECT 0 | SET a 1
 //     begin(); command(0, ...); command(2, ...); end();                  MULTI | INCR b | SELECT 2 | DEL c | EXEC
 //                                     one script, one EXEC, or one command with two effects ^
-//     log.append(stream.bytes(), stream.selected(), now); stream.clear();
+//     log.append(stream.storage(), stream.selected(), now); stream.clear();
 //
 // Always true:
 //   1. A unit that did one thing stands as it is; one that did more is between MULTI and EXEC, so that nobody who reads
@@ -20,7 +20,8 @@
 #include <string>
 
 #include "protocol/base/bytes.h"
-#include "protocol/base/string_memory.h"
+#include "protocol/base/spliced_bytes.h"
+#include "protocol/resp/request_writer.h"
 
 namespace keel {
 
@@ -33,7 +34,14 @@ class EffectStream {
     // In the client's own words, as they came: RESP, multibulk.
     void command(int db, Bytes resp);
     // In other words.
-    void command(int db, std::span<const Bytes> words);
+    struct Words {
+        std::span<const Bytes> all;
+        BlockFinder block_of;
+    };
+    void command(int db, const Words& words);
+    void command(int db, std::span<const Bytes> words) {
+        command(db, Words{words, [](Bytes) -> Block* { return nullptr; }});
+    }
 
     // The next command selects its database: a file or a replica begins behind what is there.
     void reselect() { selected_ = -1; }
@@ -46,18 +54,18 @@ class EffectStream {
     [[nodiscard]] bool in_unit() const { return depth_ > 0 && commands_ > 0; }
 
     // What ended since clear(). Both only outside of a unit, or where one has said nothing yet.
-    [[nodiscard]] Bytes bytes() const { return out_; }
+    [[nodiscard]] const SplicedBytes& bytes() const { return out_; }
     void clear();
     // Forgets what was said since bytes() had this size. Outside of a unit.
     void cut(std::size_t size);
-    // For one who takes the bytes with their memory, and leaves an empty string in its place: then clear().
-    [[nodiscard]] std::string&& storage() { return std::move(out_); }
-    [[nodiscard]] std::size_t memory_bytes() const { return allocation_size(out_); }
+    // For one who takes the bytes with their memory, and leaves an empty buffer in its place: then clear().
+    [[nodiscard]] SplicedBytes&& storage() { return std::move(out_); }
+    [[nodiscard]] std::size_t memory_bytes() const { return out_.memory_bytes(); }
 
   private:
     void next(int db);
 
-    std::string out_;
+    SplicedBytes out_;
     int selected_ = -1;
     int depth_ = 0;
     std::size_t commands_ = 0;  // of the unit

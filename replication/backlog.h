@@ -2,9 +2,10 @@
 //
 // The end of the replication stream, in memory once, however many replicas read it. A replica is an offset in it.
 //
-//     blocks_:   | full block | full block | block, filled so far | room
-//                ^ first()                                        ^ end()
+//     parts_:   | full block | start of a block | a large argument | rest of that block, filled so far | room
+//               ^ first()                                                                              ^ end()
 //
+// A large argument stays in its own block, which the keyspace and the AOF share.
 // Output buffers of replicas refer to the blocks. A block that was dropped here is freed when the last of them was sent.
 //
 // Invariants:
@@ -17,6 +18,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <optional>
 
 #include "protocol/base/block.h"
 #include "protocol/base/bytes.h"
@@ -31,9 +33,11 @@ class Backlog {
     void stop();
     [[nodiscard]] bool active() const { return active_; }
 
-    void append(Bytes bytes);
-    // Drops whole blocks in front of this offset.
-    void drop_before(std::uint64_t offset);
+    // `block` consists of the bytes, or is null.
+    void append(Bytes bytes, Block* block = nullptr);
+    // Drops whole blocks in front of `offset`. A large argument stays until `sent_offset` has passed it too, since nothing
+    // else accounts for its memory.
+    void drop_before(std::uint64_t offset, std::uint64_t sent_offset);
 
     [[nodiscard]] std::uint64_t first() const { return first_; }
     [[nodiscard]] std::uint64_t end() const { return end_; }
@@ -48,12 +52,30 @@ class Backlog {
     // The bytes from `offset` on, as far as they lie in one block, at most `most`. offset < end().
     [[nodiscard]] Piece piece(std::uint64_t offset, std::size_t most) const;
 
-    [[nodiscard]] std::uint64_t memory_bytes() const { return blocks_.size() * (block_bytes_ + sizeof(Block) + 2); }
+    [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }
 
   private:
-    std::deque<BlockPtr> blocks_;
+    // Bytes that are contiguous in one block.
+    struct Part {
+        std::uint64_t offset;
+        std::size_t at;
+        std::size_t size;
+        BlockPtr own;                           // either a block of the backlog,
+        std::optional<BufferedBlock> argument;  // or one that is shared
+
+        [[nodiscard]] std::uint64_t end() const { return offset + size; }
+        [[nodiscard]] Block& block() const { return own ? *own : **argument; }
+    };
+
+    void clear();
+    [[nodiscard]] std::size_t own_block_memory() const { return block_bytes_ + sizeof(Block) + 2; }
+    void shorten_first_argument(std::uint64_t offset);
+
+    std::deque<Part> parts_;
+    BlockPtr filling_;  // the block that takes the next copied bytes
+    std::uint64_t memory_bytes_ = 0;
     std::size_t block_bytes_ = 0;
-    std::uint64_t first_ = 0;  // where blocks_ begins
+    std::uint64_t first_ = 0;  // where parts_ begins
     std::uint64_t end_ = 0;
     bool active_ = false;
 };

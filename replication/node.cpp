@@ -155,10 +155,10 @@ void Node::keep_backlog() {
     host_.on_new_id();
 }
 
-void Node::append(Bytes bytes) {
+void Node::append(Bytes bytes, Block* block) {
     replicas_.note_append();
     history_.advance(bytes.size());
-    backlog_.append(bytes);
+    backlog_.append(bytes, block);
 }
 
 void Node::begin_history() {
@@ -346,7 +346,8 @@ void Node::on_ack_wanted(bool now, bool fsync) {
 
 void Node::on_applied(const AppliedPart& part) {
     host_.on_applied(part);
-    append(part.bytes);
+    if (part.spliced == nullptr) return append(part.bytes);
+    part.spliced->each_piece([this](Bytes piece, Block* block) { append(piece, block); });
 }
 
 // ---- Time

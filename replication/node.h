@@ -82,7 +82,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     // ---- The stream
 
     // What this server's own commands did. As primary only.
-    void append(Bytes bytes);
+    void append(Bytes bytes, Block* block = nullptr);
     // The stream of own commands begins (an AOF was switched on), or ends.
     void begin_history();
     void end_history();

@@ -607,7 +607,13 @@ void Replicas::limit_backlog() {
         const bool is_too_far = limit.hard_bytes != 0 && end - *reserved_offset_ > limit.hard_bytes;
         if (is_too_far || now_us - reserved_us_ > kMaxReservationUs) reserved_offset_.reset();
     }
-    backlog_.drop_before(std::min({end - std::min(end, size), lowest_offset(), reserved_offset_.value_or(end)}));
+    std::uint64_t sent = end;
+    for (const auto& replica : replicas_) {
+        if (reads_stream(*replica))
+            sent =
+                std::min(sent, replica->offset - std::min<std::uint64_t>(replica->offset, replica->output->unsent()));
+    }
+    backlog_.drop_before(std::min({end - std::min(end, size), lowest_offset(), reserved_offset_.value_or(end)}), sent);
 }
 
 void Replicas::drop(Replica& replica, Bytes why) {

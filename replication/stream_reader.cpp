@@ -42,6 +42,7 @@ StreamReader::Taken StreamReader::take(Bytes input, std::size_t most) {
         if (some == 0) break;
         out.bytes += some;
     }
+    words_.clear();  // its blocks may be large
     // One acknowledgement answers all requests in the input.
     const bool wants_fsync = std::exchange(fsync_wanted_, false);
     const bool wants_ack = std::exchange(ack_wanted_, false);
@@ -53,6 +54,7 @@ std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
     words_.clear();
     requests_.clear();
     runs_.clear();
+    large_arguments_.clear();
     closed_ = 0;
     ends_batch_ = false;
     records_.clear();  // of a batch that failed
@@ -144,6 +146,8 @@ void StreamReader::add(const Request& request, std::size_t end) {
     const bool control = add_control(request, name);
     const bool transient = !in_unit_ && is_transient(request, name);
     if (!control) requests_.push_back(request);
+    if (!control && request.raw.size() > kMinSplicedBytes) [[unlikely]]
+        move_large_arguments(request);
     if (request.count == 2 && equal_nocase(name, "select"))
         db_ = static_cast<int>(parse_integer(words_[request.first + 1]).value_or(db_));
     if (request.count == 1 && equal_nocase(name, "multi")) in_unit_ = true;
@@ -158,6 +162,28 @@ void StreamReader::add(const Request& request, std::size_t end) {
     }
 }
 
+// This is their only copy: the keyspace, the AOF and the backlog share it.
+void StreamReader::move_large_arguments(const Request& request) {
+    for (std::size_t index = request.first; index < request.first + request.count; ++index) {
+        if (const Bytes word = words_[index]; word.size() >= kMinSplicedBytes)
+            large_arguments_.push_back({word, &words_.move_to_block(index)});
+    }
+}
+
+// `bytes` are whole commands in the input.
+SplicedBytes StreamReader::with_blocks(Bytes bytes) const {
+    SplicedBytes out;
+    for (const auto& [word, block] : large_arguments_) {
+        if (word.data() < bytes.data() || word.data() >= bytes.data() + bytes.size()) continue;
+        const auto before = static_cast<std::size_t>(word.data() - bytes.data());
+        out.text() += bytes.substr(0, before);
+        out.append(*block);
+        bytes.remove_prefix(before + word.size());
+    }
+    out.text() += bytes;
+    return out;
+}
+
 void StreamReader::pass_on(Bytes input, std::size_t parsed) {
     std::size_t at = 0;
     for (const Run& run : runs_) {
@@ -165,13 +191,15 @@ void StreamReader::pass_on(Bytes input, std::size_t parsed) {
         if (end <= at) break;
         Bytes bytes = input.substr(at, end - at);
         std::string whole;
+        const bool has_blocks = !large_arguments_.empty() && unit_.empty();
+        const SplicedBytes spliced = has_blocks ? with_blocks(bytes) : SplicedBytes{};
         if (!unit_.empty()) {  // the end of a transaction that began earlier
             whole = std::exchange(unit_, {});
             whole += bytes;
             bytes = whole;
         }
         const int db_after = run.end > closed_ ? closed_db_ : run.db_after;
-        listener_.on_applied({bytes, run.data, passed_db_, db_after});
+        listener_.on_applied({bytes, run.data, passed_db_, db_after, has_blocks ? &spliced : nullptr});
         passed_db_ = db_after;
         at = end;
     }

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "datatypes/command/applier.h"
+#include "protocol/base/spliced_bytes.h"
 
 namespace keel::repl {
 
@@ -48,6 +49,7 @@ struct AppliedPart {
     bool data;      // false: only replicas need them (PING, PUBLISH, CLUSTER SETSLOT), the AOF does not
     int db_before;  // the database that is selected in front of them,
     int db_after;   //   and behind them
+    const SplicedBytes* spliced = nullptr;  // the same bytes, if some are large arguments with blocks to share
 };
 
 class StreamListener {
@@ -95,12 +97,20 @@ class StreamReader {
         int db_after;
     };
 
+    // A large argument of the batch, and its copy.
+    struct LargeArgument {
+        Bytes in_input;
+        Block* block;
+    };
+
     std::size_t take_batch(Bytes input, Taken& taken);
     void look_ahead(Bytes input);
     void add(const Request& request, std::size_t end);
     bool add_control(const Request& request, Bytes name);
     [[nodiscard]] bool is_transient(const Request& request, Bytes name) const;
+    void move_large_arguments(const Request& request);
     void pass_on(Bytes input, std::size_t parsed);
+    [[nodiscard]] SplicedBytes with_blocks(Bytes bytes) const;
 
     StreamTarget& target_;
     StreamListener& listener_;
@@ -108,6 +118,7 @@ class StreamReader {
     ArgumentList words_;
     std::vector<Request> requests_;  // of the batch, those to be applied
     std::vector<Run> runs_;
+    std::vector<LargeArgument> large_arguments_;
     std::vector<std::string> records_;
     std::string unit_;        // the begin of a transaction whose end has not come yet
     std::size_t closed_ = 0;  // in the batch: the last place where no transaction is open,

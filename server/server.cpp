@@ -160,10 +160,9 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       keyspace(prepare_databases(settings), lazy_free, removals, clock.wall_ms()),
       evictor(keyspace, removals, settings.memory, clock, random,
               [this, untold = UntoldChanges{effects}]() mutable {
-                  const std::uint64_t buffers = append_log.memory_bytes() + replicator.memory_bytes() +
-                                                clients.oversized().bytes() + keyspace.views.extra_bytes() +
-                                                (cluster ? cluster->transfers().buffer_bytes() : 0) +
-                                                (tier ? tier->buffer_bytes() : 0);
+                  const std::uint64_t buffers =
+                      stream_buffer_bytes(*this) + clients.oversized().bytes() + keyspace.views.extra_bytes() +
+                      (cluster ? cluster->transfers().buffer_bytes() : 0) + (tier ? tier->buffer_bytes() : 0);
                   const std::uint64_t unreported = untold.bytes() + keyspace.changes.memory_bytes();
                   return memory_against_limit(*scripting, buffers, unreported) + compaction.lasting_holes();
               }),

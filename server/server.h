@@ -229,6 +229,12 @@ struct Server {
     std::unique_ptr<Transaction> end_transaction(Session& session);
 };
 
+// The memory of the AOF's and the replicas' buffers, without the blocks that they share with the keyspace.
+[[nodiscard]] inline std::uint64_t stream_buffer_bytes(const Server& server) {
+    const std::uint64_t reported = server.append_log.memory_bytes() + server.replicator.memory_bytes();
+    return reported - std::min(reported, BufferedBlock::overcounted_bytes());
+}
+
 // "standalone", "sentinel" or "cluster", as INFO and HELLO say it.
 [[nodiscard]] const char* server_mode(const Server& server);
 

@@ -45,8 +45,7 @@ struct Context {
     Database* database = nullptr;
     std::uint64_t first_key_hash = 0;  // of the word at first_key_at, computed ahead
     std::size_t first_key_at = 0;      // 0: none was computed
-    ArgumentList* list = nullptr;      // where the words stand; see take_block. May be null.
-    std::size_t first_word = 0;
+    ArgumentList* list = nullptr;      // where the words stand; see block_of. May be null.
 
     KeyAuthorizer* authorizer = nullptr;  // for the life of the dispatcher; null: there are no ACLs
     // The payload of DUMP, whose format belongs to a higher layer. For the life of the dispatcher; null in unit tests.
@@ -100,15 +99,8 @@ struct Context {
     // The value at `key` in this database changed.
     void changed(Bytes key, Event event) { effects.changed(db().index(), key, event); }
 
-    // The large argument at this word of the request, to keep; null if it did not come in a block of its own (then
-    // copy it). The word's view stays good while the block lives.
-    BlockPtr take_block(std::size_t word) {
-        if (list == nullptr) return nullptr;
-        auto large = list->take(first_word + word);
-        if (!large) return nullptr;
-        const std::size_t length = large->length();
-        return BlockPtr{new (large->release()) Block{length, length}};  // read with Block's header as headroom
-    }
+    // The block of a large argument, for sharing; null if it did not come in a block of its own (then copy it).
+    [[nodiscard]] Block* block_of(Bytes word) const { return list == nullptr ? nullptr : list->block_of(word); }
 
     // The end of a handler that found nothing and would rather wait (blocking.h); nothing may have been replied.
     Status wait(Wait wait) {

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "datatypes/command/events.h"
+#include "protocol/base/block.h"
 #include "protocol/base/bytes.h"
 
 namespace keel {
@@ -41,6 +42,8 @@ struct ChangedMembers {
 struct Rewrite {
     int db;
     std::vector<std::string> words;
+    BlockPtr block{};  // if set, it stands for the empty word at `block_word`
+    std::size_t block_word = 0;
 };
 
 class Effects {
@@ -77,6 +80,17 @@ class Effects {
         more_ = true;
         Rewrite& rewrite = rewrites_.emplace_back(Rewrite{db, {}});
         rewrite.words.assign(words.begin(), words.end());
+    }
+    // The same without copying the word that `block` consists of. It may be null.
+    void replicate_as(int db, std::initializer_list<Bytes> words, Block* block) {
+        if (block == nullptr || !heard_) return replicate_as(db, words);
+        more_ = true;
+        Rewrite& rewrite = rewrites_.emplace_back(Rewrite{db, {}, BlockPtr{block->share()}});
+        for (const Bytes word : words) {
+            const bool is_block = word.data() == block->data();
+            if (is_block) rewrite.block_word = rewrite.words.size();
+            rewrite.words.emplace_back(is_block ? Bytes{} : word);
+        }
     }
     void replicate_as(int db, std::vector<std::string> words) {
         if (!heard_) return;

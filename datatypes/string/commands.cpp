@@ -96,12 +96,13 @@ Result<bool> allows(const SetOptions& options, const Entry* entry) {
 // SET in the words that replicas and the log understand at any time.
 void replicate_set(Context& cx, Bytes key, Bytes value, Time time, UnixMs deadline) {
     const int db = cx.db().index();
+    Block* const block = cx.block_of(value);
     IntegerText scratch;
     if (deadline != kNoDeadline && time != Time::keep) {
-        return cx.effects.replicate_as(db, {"SET", key, value, "PXAT", write_text(scratch, deadline)});
+        return cx.effects.replicate_as(db, {"SET", key, value, "PXAT", write_text(scratch, deadline)}, block);
     }
-    if (time == Time::keep) return cx.effects.replicate_as(db, {"SET", key, value, "KEEPTTL"});
-    cx.effects.replicate_as(db, {"SET", key, value});
+    if (time == Time::keep) return cx.effects.replicate_as(db, {"SET", key, value, "KEEPTTL"}, block);
+    cx.effects.replicate_as(db, {"SET", key, value}, block);
 }
 
 // Sets the key to the word, tells everybody, and says what else must follow from a deadline.

@@ -88,23 +88,11 @@ void reply_texts(Context& cx, KeyWords keys) {
 
 // ---- Setting ----
 
-// Whether the block of a large value may become the value: not if the same key is set once more behind it, which
-// would free the block while log and replicas have yet to read the word.
-Blocks blocks_for(Context& cx, KeyWords keys, std::size_t at) {
-    constexpr std::size_t kMostKeys = 64;  // looking through the others must stay cheaper than copying
-    const std::span<const Bytes> words = cx.args.words();
-    if (words[at + 1].size() <= kInlineTextMax || keys.end - keys.first > keys.step * kMostKeys) return Blocks::copy;
-    for (std::size_t later = at + keys.step; later < keys.end; later += keys.step) {
-        if (words[later] == words[at]) return Blocks::copy;
-    }
-    return Blocks::take;
-}
-
 void set_all(Context& cx, KeyWords keys, const SetOptions& options = {}, UnixMs deadline = kNoDeadline) {
     each_key(cx, keys, [&](const Key& key, std::size_t at) {
         Entry* existing = cx.write(key);
         const bool keep = options.time == SetOptions::Time::keep && existing != nullptr;
-        store_word(cx, key, existing, at + 1, keep ? existing->deadline() : deadline, blocks_for(cx, keys, at));
+        store_word(cx, key, existing, at + 1, keep ? existing->deadline() : deadline);
         cx.changed(key.text, events::kSet);
         if (options.has_deadline()) cx.effects.happened(cx.db().index(), key.text, events::kExpire);
         return true;

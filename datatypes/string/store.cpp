@@ -15,11 +15,9 @@ Block* fitting_block(Entry* entry, std::size_t size) {
     return fits && !block->shared() ? block : nullptr;
 }
 
-ValueRef large_value(Context& cx, Entry* existing, std::size_t word, Blocks blocks) {
+ValueRef large_value(Context& cx, Entry* existing, std::size_t word) {
     const Bytes text = cx.args.words()[word];
-    if (blocks == Blocks::take) {
-        if (BlockPtr taken = cx.take_block(word)) return value_of(std::move(taken));
-    }
+    if (Block* const block = cx.block_of(text)) return value_of(BlockPtr{block->share()});
     Block* present = fitting_block(existing, text.size());
     if (present == nullptr) return value_of(BlockPtr{Block::copy_of(text, text.size())});
     std::memcpy(present->data(), text.data(), text.size());
@@ -29,11 +27,11 @@ ValueRef large_value(Context& cx, Entry* existing, std::size_t word, Blocks bloc
 
 }  // namespace
 
-Entry* store_any_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline, Blocks blocks) {
+Entry* store_any_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline) {
     const Bytes text = cx.args.words()[word];
     if (text.size() <= kInlineTextMax) [[likely]]
         return store_value(cx, key, existing, value_of(text), deadline);
-    return store_value(cx, key, existing, large_value(cx, existing, word, blocks), deadline);
+    return store_value(cx, key, existing, large_value(cx, existing, word), deadline);
 }
 
 }  // namespace keel::string

@@ -4,7 +4,7 @@
 //
 //     up to 1 KiB        into the entry; in place if it takes the same size class
 //     above              into the heap block that is there, if it is about as large; else into a new one
-//     its own block      (from 32 KiB on, as the parser read it) is taken over, not copied
+//     its own block      (from 32 KiB on, as the parser read it) is shared, not copied
 #pragma once
 
 #include "datatypes/command/context.h"
@@ -12,19 +12,16 @@
 
 namespace keel::string {
 
-// Who may have the word's block: a block that is taken must live until the effects are drained, as the word does.
-enum class Blocks : std::uint8_t { take, copy };
-
 // Makes `key` hold the word at that place in the request. `existing` is what cx.write(key) gave. Returns the entry.
-Entry* store_any_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline, Blocks blocks);
+Entry* store_any_word(Context& cx, const Key& key, Entry* existing, std::size_t word, UnixMs deadline);
 // The same, with a shortcut for text that replaces text of the same length.
 [[gnu::always_inline]] inline Entry* store_word(Context& cx, const Key& key, Entry* existing, std::size_t word,
-                                                UnixMs deadline, Blocks blocks = Blocks::take) {
+                                                UnixMs deadline) {
     cx.overwrites(key, existing, Type::string);
     const Bytes text = cx.args.words()[word];
     if (existing == nullptr || existing->has_deadline() != (deadline != kNoDeadline) || may_be_integer(text) ||
         !existing->overwrite_text(text))
-        return store_any_word(cx, key, existing, word, deadline, blocks);
+        return store_any_word(cx, key, existing, word, deadline);
     return deadline == kNoDeadline ? existing : cx.db().set_deadline(key, existing, deadline);
 }
 

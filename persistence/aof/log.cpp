@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "persistence/aof/log_reader.h"
@@ -16,6 +17,16 @@ constexpr std::int64_t kSecondMs = 1000;
 // What is kept to be used again: as much as waits for the disk under load, little when nothing does.
 constexpr std::size_t kMostSpare = 1 << 20;
 constexpr std::uint64_t kMostSpares = Log::kSyncAtKept;
+
+// A buffer that waits for a slow sync grows by blocks. Doubling it would copy it again and again, into fresh pages.
+void append_copy(SplicedBytes& buffer, Bytes bytes) {
+    constexpr std::size_t kMinBlockBytes = 4096;
+    if (bytes.size() < kMinBlockBytes ||
+        buffer.text().size() + bytes.size() <= std::max(buffer.text().capacity(), kMostSpare / 4))
+        buffer.text() += bytes;
+    else
+        buffer.append(*BlockPtr{Block::copy_of(bytes, bytes.size())});
+}
 
 }  // namespace
 
@@ -114,7 +125,7 @@ Status Log::close() {
     mode_ = Mode::off;
     file_.reset();
     drop_kept();
-    buffer_.clear();
+    buffer_.clear(kMostSpare);
     buffered_ = 0;
     syncs_.close_files();
     dirty_ = changing_ = hole_ = uncut_ = false;
@@ -128,32 +139,34 @@ Status Log::close() {
 void Log::append(Bytes commands, int selected, std::int64_t now_ms) {
     if (mode_ == Mode::off) return;
     stamp(now_ms);
-    buffer_ += commands;
+    append_copy(buffer_, commands);
     buffered_ += commands.size();
     appended_db_ = selected;
 }
 
-void Log::append(std::string&& commands, int selected, std::int64_t now_ms) {
-    const std::size_t size = commands.size();
-    if (mode_ != Mode::off) stamp(now_ms);
-    if (mode_ == Mode::off || !buffer_.empty()) {
-        append(Bytes{commands}, selected, now_ms);
-    } else {
-        std::swap(buffer_, commands);
-        buffered_ += size;
-        appended_db_ = selected;
-    }
-    commands.clear();
+void Log::append(SplicedBytes&& commands, int selected, std::int64_t now_ms) {
+    if (mode_ == Mode::off) return commands.truncate(0);
+    stamp(now_ms);
+    buffered_ += commands.size();
+    appended_db_ = selected;
+    if (buffer_.empty()) return buffer_.swap(commands);
+    commands.each_piece([this](Bytes piece, Block* block) {
+        if (block != nullptr)
+            buffer_.append(*block);
+        else
+            append_copy(buffer_, piece);
+    });
+    commands.truncate(0);
 }
 
 void Log::annotate(Bytes line) {
-    if (mode_ != Mode::off) buffer_ += line;
+    if (mode_ != Mode::off) buffer_.text() += line;
 }
 
 void Log::stamp(std::int64_t now_ms) {
     if (!settings_.timestamps || now_ms / kSecondMs <= last_timestamp_) return;
     last_timestamp_ = now_ms / kSecondMs;
-    buffer_ += fmt::format("#TS:{}\r\n", last_timestamp_);
+    buffer_.text() += fmt::format("#TS:{}\r\n", last_timestamp_);
 }
 
 void Log::write(std::int64_t now_ms) {
@@ -204,13 +217,16 @@ bool Log::put_buffer(bool seal) {
         if (const Status written = append_to_file(line); !written) return failed_write(written.error()), false;
         chain_ = next;
     }
-    next.add(buffer_);
+    buffer_.each_piece([&next](Bytes piece, Block*) { next.add(piece); });
     next.advance(buffered_);
     const std::size_t size = buffer_.size();
     const bool sealed = next.unsealed() > 0 && (seal || next.unsealed() >= kSealEvery);
-    if (sealed) buffer_ += next.seal();
-    const Status written = append_to_file(buffer_);
-    buffer_.resize(size);
+    if (sealed) buffer_.text() += next.seal();
+    Status written;
+    buffer_.each_piece([&](Bytes piece, Block*) {
+        if (written) written = append_to_file(piece);
+    });
+    buffer_.truncate(size);
     if (!written) return failed_write(written.error()), false;
     if (sealed) last_seal_ms_ = now_ms_;
     dirty_ = dirty_ || next.position() != chain_.position();
@@ -236,7 +252,8 @@ void Log::keep_buffer() {
     if (buffer_.empty()) return;  // a seal by itself
     if (keeps() && kept_bytes_ + buffer_.size() <= kMostKept) {
         kept_bytes_ += buffer_.size();
-        kept_.push_back({std::move(buffer_), buffered_, chain_.position(), written_db_});
+        kept_.push_back({{}, buffered_, chain_.position(), written_db_});
+        kept_.back().bytes.swap(buffer_);
         kept_memory_ += kept_.back().memory_bytes();
         next_buffer();
     } else {
@@ -244,17 +261,15 @@ void Log::keep_buffer() {
         unkept_end_ = chain_.position();
     }
     written_db_ = appended_db_;
-    if (buffer_.capacity() > kMostSpare) clear_and_free(buffer_);
-    buffer_.clear();
+    buffer_.clear(kMostSpare);
     buffered_ = 0;
 }
 
 void Log::next_buffer() {
-    buffer_ = {};
     if (spares_.empty()) return;
-    buffer_ = std::move(spares_.back());
+    buffer_.text() = std::move(spares_.back());
     spares_.pop_back();
-    spare_bytes_ -= allocation_size(buffer_);
+    spare_bytes_ -= allocation_size(buffer_.text());
 }
 
 void Log::spare(std::string buffer) {
@@ -322,10 +337,10 @@ void Log::on_durable() {
         Kept& first = kept_.front();
         kept_bytes_ -= first.bytes.size();
         kept_memory_ -= first.memory_bytes();
-        spare(std::move(first.bytes));
+        spare(std::move(first.bytes.text()));
         kept_.pop_front();
     }
-    while (kept_.empty() && spare_bytes_ > kMostSpare) {  // nobody writes any more
+    while (kept_.empty() && buffer_.empty() && spare_bytes_ > kMostSpare) {  // nobody writes any more
         spare_bytes_ -= allocation_size(spares_.back());
         spares_.pop_back();
     }

@@ -53,7 +53,7 @@
 #include "persistence/aof/helper.h"
 #include "persistence/aof/sync_lanes.h"
 #include "persistence/durability.h"
-#include "protocol/base/string_memory.h"
+#include "protocol/base/spliced_bytes.h"
 
 namespace keel::aof {
 
@@ -100,8 +100,8 @@ class Log final : public Durability {
     // the first commands after open(), open_waiting() and begin_segment() select theirs. `now_ms` is Unix time,
     // here and elsewhere; that it is set back holds nothing up (elapsed.h).
     void append(Bytes commands, int selected, std::int64_t now_ms);
-    // The same, of a string that is taken; another one is left, empty, to be filled next.
-    void append(std::string&& commands, int selected, std::int64_t now_ms);
+    // The same, of a buffer that is taken; another one is left, empty, to be filled next.
+    void append(SplicedBytes&& commands, int selected, std::int64_t now_ms);
     // A line that begins with '#', for those who load the log: no part of the stream.
     void annotate(Bytes line);
     // Writes what was appended, syncs what is due, tries again what failed. At the end of each turn, and at least ten
@@ -131,7 +131,7 @@ class Log final : public Durability {
     [[nodiscard]] std::uint64_t base_bytes() const { return base_bytes_; }  // of all files after the last rewrite
     [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_.size(); }
     [[nodiscard]] std::uint64_t memory_bytes() const {
-        return allocation_size(buffer_) + kept_memory_ + spare_bytes_ + spares_.capacity() * sizeof(std::string);
+        return buffer_.memory_bytes() + kept_memory_ + spare_bytes_ + spares_.capacity() * sizeof(std::string);
     }
     [[nodiscard]] bool sync_pending() const { return syncs_.any(); }
     [[nodiscard]] std::uint64_t delayed_syncs() const { return delayed_syncs_; }
@@ -159,12 +159,12 @@ class Log final : public Durability {
 
   private:
     struct Kept {
-        std::string bytes;  // commands and annotations
+        SplicedBytes bytes;  // commands and annotations
         std::uint64_t stream_bytes;
         std::uint64_t end;  // the file position after them. The stream offset would not do: annotations have none
         int selected;       // the database that is selected before them
 
-        [[nodiscard]] std::size_t memory_bytes() const { return sizeof(Kept) + allocation_size(bytes); }
+        [[nodiscard]] std::size_t memory_bytes() const { return sizeof(Kept) + bytes.memory_bytes(); }
     };
     struct NewFile;
     enum class Trouble { none, write, sync };
@@ -238,7 +238,7 @@ class Log final : public Durability {
     std::int64_t seq_ = 0;
     Chain chain_;                 // at the end of what is written
     Chain durable_;               // at the end of what a sync confirmed, in the same file
-    std::string buffer_;          // to be written
+    SplicedBytes buffer_;         // to be written
     std::uint64_t buffered_ = 0;  // bytes of commands in it
     int written_db_ = -1;         // selected behind what is written; -1: nobody said yet
     int appended_db_ = -1;        // ... behind what is buffered

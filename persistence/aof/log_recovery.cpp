@@ -90,7 +90,7 @@ void Log::start_recovery() {
     plan->bytes = plan->chain.start_line() + select;
     std::uint64_t stream = select.size();
     for (const Kept& kept : kept_) {
-        plan->bytes += kept.bytes;
+        kept.bytes.each_piece([&plan](Bytes piece, Block*) { plan->bytes += piece; });
         stream += kept.stream_bytes;
     }
     plan->chain.add(plan->bytes);

@@ -199,7 +199,7 @@ Status Log::open_waiting(Manifest manifest) {
     Chain fresh;
     fresh.adopt(chain_.offset() + buffered_, 0);
     chain_ = durable_ = fresh;
-    buffer_.clear();
+    buffer_.truncate(0);
     buffered_ = 0;
     drop_kept();
     syncs_.close_files();
@@ -221,7 +221,7 @@ void Log::abandon_waiting() {
     if (mode_ != Mode::waiting) return;
     static_cast<void>(folder_.files().remove(folder_.temporary_incremental()));
     file_.reset();
-    buffer_.clear();
+    buffer_.truncate(0);
     buffered_ = 0;
     trouble_ = Trouble::none;
     if (!hole_) refusal_.reset();  // with a hole writes stay refused: open_waiting() again is the way out

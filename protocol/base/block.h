@@ -4,7 +4,7 @@
 // connection reads it straight from the socket into a Block, SET keeps that very Block as the value, and the replies to
 // GET refer to it until they were sent.
 //
-//     | size u64 | capacity u64 | owners u32, free u32 | bytes ... |
+//     | size u64 | capacity u64 | owners u32 | buffers u32 | bytes ... |
 //
 // Always true:
 //   1. size <= capacity; the allocation has room for `capacity` bytes and two more (the CR LF that follows an argument
@@ -19,6 +19,7 @@
 #include <cstdlib>
 #include <memory>
 #include <new>
+#include <utility>
 
 #include "protocol/base/bytes.h"
 #include "protocol/base/check.h"
@@ -29,6 +30,7 @@ struct Block {
     std::uint64_t size;
     std::uint64_t capacity;
     mutable std::uint32_t owners = 1;  // mutable as atomic_ref takes no const
+    std::uint32_t buffers = 0;         // see BufferedBlock, which also uses the top bits of `owners`
 
     [[nodiscard]] char* data() noexcept { return reinterpret_cast<char*>(this + 1); }
     [[nodiscard]] const char* data() const noexcept { return reinterpret_cast<const char*>(this + 1); }
@@ -66,9 +68,11 @@ struct Block {
     // One owner less. Null is fine.
     static void release(Block* block) noexcept {
         if (block == nullptr) return;
-        if (block->shared() && std::atomic_ref{block->owners}.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
+        if (block->shared() && release_shared(*block)) return;
         std::free(block);
     }
+    // False if that was the last owner.
+    static bool release_shared(Block& block) noexcept;
 };
 
 // Moves the block into fuller memory, if that helps (memory_use.h). One that is shared stays where it is.
@@ -78,5 +82,32 @@ struct BlockDeleter {
     void operator()(Block* block) const noexcept { Block::release(block); }
 };
 using BlockPtr = std::unique_ptr<Block, BlockDeleter>;
+
+// A reference to a block from a buffer of the command stream: the AOF's, or the backlog. Each buffer reports the block as
+// its own memory, although the keyspace or another buffer may hold it too. overcounted_bytes() corrects that sum.
+//
+// All references to one block are used by one thread. Together they are one of its owners.
+class BufferedBlock {
+  public:
+    explicit BufferedBlock(Block& block) noexcept;
+    BufferedBlock(const BufferedBlock& other) noexcept : BufferedBlock(*other.block_) {}
+    BufferedBlock(BufferedBlock&& other) noexcept : block_(std::exchange(other.block_, nullptr)) {}
+    BufferedBlock& operator=(BufferedBlock other) noexcept {
+        std::swap(block_, other.block_);
+        return *this;
+    }
+    ~BufferedBlock();
+
+    Block& operator*() const noexcept { return *block_; }
+    Block* operator->() const noexcept { return block_; }
+
+    // What a buffer must report for each reference.
+    [[nodiscard]] static std::size_t memory_of(const Block& block) noexcept;
+    // The memory of all references, less that of the blocks whose other owners have gone.
+    [[nodiscard]] static std::uint64_t overcounted_bytes() noexcept;
+
+  private:
+    Block* block_;
+};
 
 }  // namespace keel

@@ -10,7 +10,7 @@
 //
 // Always true:
 //   1. A view is good until clear(), and as long as the input it was parsed from is neither moved nor freed.
-//   2. A LargeBlock that no handler took is freed by clear().
+//   2. clear() frees the LargeBlocks that were not taken, and ends its ownership of the shared ones.
 #pragma once
 
 #include <malloc.h>
@@ -24,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "protocol/base/block.h"
 #include "protocol/base/bytes.h"
 
 namespace keel {
@@ -96,8 +97,29 @@ class ArgumentList {
         return std::nullopt;
     }
 
+    // The Block that consists of this argument, for sharing; null if there is none. A LargeBlock must have its header as
+    // headroom, and cannot be taken afterwards.
+    [[nodiscard]] Block* block_of(Bytes word) {
+        for (const BlockPtr& block : blocks_) {
+            if (block->data() == word.data()) return block.get();
+        }
+        for (auto& [at, large] : adopted_) {
+            if (at == kTaken || large.bytes() != word.data()) continue;
+            at = kTaken;
+            return blocks_.emplace_back(new (large.release()) Block{word.size(), word.size()}).get();
+        }
+        return nullptr;
+    }
+    // Copies the argument at `index` into a Block.
+    Block& move_to_block(std::size_t index) {
+        Block& block = *blocks_.emplace_back(Block::copy_of(slots_[index], slots_[index].size()));
+        slots_[index] = block.bytes();
+        return block;
+    }
+
     void clear() noexcept {
         size_ = 0;
+        if (!blocks_.empty()) blocks_.clear();
         if (!kept_.empty()) kept_.clear();
         if (!adopted_.empty()) adopted_.clear();
         if (slots_.size() > kMostIdleSlots) [[unlikely]]
@@ -112,6 +134,7 @@ class ArgumentList {
     std::size_t size_ = 0;
     std::vector<std::unique_ptr<char[]>> kept_;
     std::vector<std::pair<std::size_t, LargeBlock>> adopted_;
+    std::vector<BlockPtr> blocks_;
 };
 
 }  // namespace keel

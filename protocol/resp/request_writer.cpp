@@ -45,4 +45,20 @@ void append_request(std::string& out, std::span<const Bytes> words) {
     }
 }
 
+void append_request(SplicedBytes& out, std::span<const Bytes> words, BlockFinder block_of) {
+    std::string& text = out.text();
+    if (std::ranges::all_of(words, [](Bytes word) { return word.size() < kMinSplicedBytes; })) [[likely]]
+        return append_request(text, words);
+    char header[kIntegerChars + 3];
+    text.append(header, put_header(header, '*', words.size()));
+    for (const Bytes word : words) {
+        text.append(header, put_header(header, '$', word.size()));
+        if (Block* const block = word.size() < kMinSplicedBytes ? nullptr : block_of(word))
+            out.append(*block);
+        else
+            text += word;
+        text += "\r\n";
+    }
+}
+
 }  // namespace keel

@@ -259,9 +259,9 @@ void Replicator::stream_switched(bool on) {
         parts_->node.end_history();
 }
 
-void Replicator::append(Bytes bytes) {
+void Replicator::append(const SplicedBytes& bytes) {
     KEEL_CHECK(!parts_->node.follows());
-    parts_->node.append(bytes);
+    bytes.each_piece([this](Bytes piece, Block* block) { parts_->node.append(piece, block); });
 }
 
 void Replicator::break_history() {

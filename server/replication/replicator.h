@@ -58,7 +58,7 @@ class Replicator final : public ReplicationHooks {
     [[nodiscard]] std::string divergence_text() const override;
     [[nodiscard]] int relayed_db() const override;
     void stream_switched(bool on) override;
-    void append(Bytes bytes) override;
+    void append(const SplicedBytes& bytes) override;
     void break_history() override;
     void note_durable(std::uint64_t log_offset) override;
 

@@ -115,7 +115,6 @@ namespace {
     cx.first_key_at = call.first_key_at;
     cx.first_key_hash = call.first_key_hash;
     cx.list = call.list;
-    cx.first_word = call.first_word;
     cx.database->expected.set(call.entry, call.entry_version);
 }
 

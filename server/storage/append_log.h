@@ -27,6 +27,7 @@
 #include "persistence/aof/log.h"
 #include "persistence/aof/rewrite.h"
 #include "persistence/posix_file_system.h"
+#include "protocol/base/spliced_bytes.h"
 #include "server/session/session.h"
 
 namespace keel {
@@ -107,11 +108,11 @@ class AppendLog final : private DurabilityListener {
     // ---- The stream (append_log_stream.cpp)
 
     // What this server's commands did, in front of which annotate() was called. `selected`: the database behind it.
-    void take(std::string&& bytes, int selected);
+    void take(SplicedBytes&& bytes, int selected);
     // The same of a replica's own clients: nobody else gets it.
-    void take_own(std::string&& bytes, int selected);
+    void take_own(SplicedBytes&& bytes, int selected);
     // In place of the bytes that the replicas have just been given (redis.set_repl).
-    void take_other_version(std::string&& bytes, int selected);
+    void take_other_version(SplicedBytes&& bytes, int selected);
     // What was applied of a primary's stream.
     void take_applied(const repl::AppliedPart& part);
     // The next commands must be replayed as Redis and Valkey run them.

@@ -46,11 +46,11 @@ void AppendLog::annotate(int db) {
     if (!is_repeated) parts_->log.annotate(aof::place_line({text, 0}));
 }
 
-void AppendLog::take(std::string&& bytes, int selected) {
+void AppendLog::take(SplicedBytes&& bytes, int selected) {
     if (on_) parts_->log.append(std::move(bytes), selected, deps_.clock.wall_ms());
 }
 
-void AppendLog::take_own(std::string&& bytes, int selected) {
+void AppendLog::take_own(SplicedBytes&& bytes, int selected) {
     if (!has_divergence_line_) {  // or a restart would count these bytes as the primary's
         place_due_ = on_;
         annotate();
@@ -61,7 +61,7 @@ void AppendLog::take_own(std::string&& bytes, int selected) {
 }
 
 // A file that is truncated among these bytes matches no offset, so the position is unknown until the line after them.
-void AppendLog::take_other_version(std::string&& bytes, int selected) {
+void AppendLog::take_other_version(SplicedBytes&& bytes, int selected) {
     if (!on_) return;
     parts_->log.annotate(aof::place_line({}));
     take(std::move(bytes), selected);
@@ -82,6 +82,7 @@ void AppendLog::take_applied(const repl::AppliedPart& part) {
     const bool ends_peer_rules = place_due_;  // as the line with the position does
     annotate(part.db_before);
     if (ends_peer_rules && deps_.replay.stream.has_peer_origin().value_or(false)) mark_peer_commands();
+    if (part.spliced != nullptr) return take(SplicedBytes{*part.spliced}, part.db_after);
     parts_->log.append(part.bytes, part.db_after, deps_.clock.wall_ms());
 }
 

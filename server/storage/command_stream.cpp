@@ -121,7 +121,12 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
     }
     const auto tell = [this](const Rewrite& what, Propagation to) {
         words_.assign(what.words.begin(), what.words.end());
-        write(what.db, std::span<const Bytes>{words_}, to);
+        Block* const block = what.block.get();
+        if (block != nullptr) words_[what.block_word] = block->bytes();
+        const auto block_of = [block](Bytes word) {
+            return block != nullptr && word.data() == block->data() ? block : nullptr;
+        };
+        write(what.db, EffectStream::Words{words_, block_of}, to);
         last_write_position_ = position();
         for (const auto& [owner, tap] : taps_) tap(what.db, words_);
     };
@@ -145,15 +150,16 @@ void CommandStream::write_own(int db, std::span<const Bytes> words) {
 
 // In the client's words.
 void CommandStream::add(const Call& call, int db) {
+    const auto block_of = [&call](Bytes word) { return call.list == nullptr ? nullptr : call.list->block_of(word); };
     if (deps_.has_renames) {
         const Command& named = call.command->parent() != nullptr ? *call.command->parent() : *call.command;
         words_.assign(call.words.begin(), call.words.end());
         words_[0] = named.spec().name;
-        write(db, std::span<const Bytes>{words_}, propagation_);
+        write(db, EffectStream::Words{words_, block_of}, propagation_);
     } else if (!call.raw.empty()) {
         write(db, call.raw, propagation_);
     } else {
-        write(db, call.words, propagation_);
+        write(db, EffectStream::Words{call.words, block_of}, propagation_);
     }
 }
 
@@ -185,7 +191,7 @@ void CommandStream::tell_replicas(Bytes command) {
     // A replica's offset is a position in its primary's stream. Bytes of its own would pass for newer data.
     if (deps_.role.is_replica) return;
     hand_over();
-    deps_.replication.append(command);
+    deps_.replication.append(SplicedBytes{std::string{command}});
     handed_over_ += command.size();
     deps_.append_log.skip(command.size());
 }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/spliced_bytes.h"
 
 namespace keel {
 
@@ -40,7 +41,7 @@ class ReplicationHooks {
 
     // This server's own commands are written to the stream from now on, or no longer.
     virtual void stream_switched(bool on) = 0;
-    virtual void append(Bytes bytes) = 0;
+    virtual void append(const SplicedBytes& bytes) = 0;
     // The data was changed by something other than a command.
     virtual void break_history() = 0;
     // The AOF is durable up to this offset.

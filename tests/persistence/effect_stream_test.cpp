@@ -25,16 +25,16 @@ TEST_CASE("effect stream: one effect stands as it is, with its database where th
         stream.command(db, kA);
         stream.end();
     }
-    CHECK(stream.bytes() == kSelect0 + kA + kA + kSelect2 + kA);
+    CHECK(stream.bytes().text() == kSelect0 + kA + kA + kSelect2 + kA);
     CHECK(stream.selected() == 2);
     stream.clear();
-    CHECK(stream.bytes().empty());
+    CHECK(stream.bytes().text().empty());
     stream.reselect();
     stream.begin();
     const Bytes words[] = {"DEL", "b"};
     stream.command(2, words);
     stream.end();
-    CHECK(stream.bytes() == kSelect2 + kB);
+    CHECK(stream.bytes().text() == kSelect2 + kB);
 }
 
 TEST_CASE("effect stream: effects that belong together are one transaction") {
@@ -46,11 +46,11 @@ TEST_CASE("effect stream: effects that belong together are one transaction") {
     stream.command(2, kB);
     stream.end();
     stream.end();
-    CHECK(stream.bytes() == kSelect0 + kMulti + kA + kSelect2 + kB + kB + kExec);
+    CHECK(stream.bytes().text() == kSelect0 + kMulti + kA + kSelect2 + kB + kB + kExec);
     stream.clear();
     stream.begin();
     stream.end();
-    CHECK(stream.bytes().empty());
+    CHECK(stream.bytes().text().empty());
     stream.begin();
     stream.command(2, kA);
     stream.command(2, kB);
@@ -58,7 +58,7 @@ TEST_CASE("effect stream: effects that belong together are one transaction") {
     stream.begin();
     stream.command(2, kA);
     stream.end();
-    CHECK(stream.bytes() == kMulti + kA + kB + kExec + kA);
+    CHECK(stream.bytes().text() == kMulti + kA + kB + kExec + kA);
 }
 
 TEST_CASE("effect stream: a unit in whose middle the stream ends becomes two whole ones") {
@@ -70,10 +70,10 @@ TEST_CASE("effect stream: a unit in whose middle the stream ends becomes two who
     CHECK(stream.in_unit());
     stream.split();
     CHECK_FALSE(stream.in_unit());
-    CHECK(stream.bytes() == kSelect0 + kMulti + kA + kB + kExec);
+    CHECK(stream.bytes().text() == kSelect0 + kMulti + kA + kB + kExec);
     stream.clear();
     stream.reselect();
     stream.command(0, kA);
     stream.end();
-    CHECK(stream.bytes() == kSelect0 + kA);
+    CHECK(stream.bytes().text() == kSelect0 + kA);
 }

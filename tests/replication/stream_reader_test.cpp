@@ -53,7 +53,7 @@ TEST_CASE("stream reader: however the stream is cut, the same data and the same 
             }
             stream.end();
         }
-        const std::string bytes{stream.bytes()};
+        const std::string bytes{stream.bytes().text()};
         sim::ModelData replica;
         Heard heard;
         StreamReader reader{replica, heard};

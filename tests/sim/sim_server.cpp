@@ -473,7 +473,7 @@ void SimServer::write_and_wait() {
 
 void SimServer::hand_over() {
     if (stream_.bytes().empty()) return;
-    node_->append(stream_.bytes());
+    node_->append(stream_.bytes().text());
     stream_.clear();
     group_.note_state(number_);
 }

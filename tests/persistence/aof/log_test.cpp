@@ -614,7 +614,9 @@ TEST_CASE_METHOD(OnEverysec, "log: the file that a recovery begins selects the d
     life.log.append(command_text({"SELECT", "3"}) + command_text({"SET", "a", "1"}), 3, life.now_ms);
     life.settle(1000);
     disk.fail(DiskCall::sync, 1);
-    life.log.append(command_text({"SET", "b", "2"}), 3, life.now_ms);
+    SplicedBytes with_block;
+    with_block.append(*BlockPtr{Block::copy_of(command_text({"SET", "b", "2"}), 100)});
+    life.log.append(std::move(with_block), 3, life.now_ms);
     life.turn();
     life.log.append(command_text({"SELECT", "4"}) + command_text({"SET", "c", "3"}), 4, life.now_ms);
     life.settle(1000);
