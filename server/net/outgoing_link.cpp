@@ -12,6 +12,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/net/poller.h"
+#include "server/net/receive_buffer.h"
 #include "server/net/socket_address.h"
 #include "server/net/socket_options.h"
 #include "server/net/tls_channel.h"
@@ -24,15 +25,14 @@ using Code = boost::system::error_code;
 
 // What Asio's handlers hold on to: it may outlive its owner until the last of them ran.
 struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
-    Socket(Poller& the_poller, std::function<void()> on_news, std::size_t most,
-           std::unique_ptr<TlsChannel> channel)
+    Socket(Poller& the_poller, std::function<void()> on_news, std::size_t most, std::unique_ptr<TlsChannel> channel)
         : tls(std::move(channel)),
           resolver(the_poller.context()),
           socket(the_poller.context()),
           poller(the_poller),
           news(std::move(on_news)),
-          usual_most(most),
-          room(most / 4) {}
+          in(most / 4, 4 * most),
+          usual_most(most) {}
 
     std::unique_ptr<TlsChannel> tls;  // null: plain text
     tcp::resolver resolver;
@@ -53,10 +53,9 @@ struct OutgoingLink::Socket : std::enable_shared_from_this<Socket> {
     std::string out;  // from out_at on to be sent; Asio may be at it: it stays where it is
     std::size_t out_at = 0;
     std::string queued;  // behind it
-    std::string in;
+    ReceiveBuffer in;
     const std::size_t usual_most;
     std::size_t most_received = usual_most;
-    std::vector<char> room;
     std::uint64_t progress = 0;
     std::uint64_t received_bytes = 0;
 
@@ -210,7 +209,9 @@ void OutgoingLink::Socket::read() {
     if (state != State::open || reading || in.size() >= most_received) return;
     if (tls) return read_sealed();
     reading = true;
-    socket.async_read_some(asio::buffer(room), guarded([](Socket& self, const Code& code, std::size_t bytes) {
+    const std::span<char> room = in.room();
+    socket.async_read_some(asio::buffer(room.data(), room.size()),
+                           guarded([](Socket& self, const Code& code, std::size_t bytes) {
                                self.reading = false;
                                if (code) return self.end(code.message());
                                self.took(bytes);
@@ -221,7 +222,7 @@ void OutgoingLink::Socket::read() {
 
 void OutgoingLink::Socket::took(std::size_t bytes) {
     ++progress;
-    in.append(room.data(), bytes);
+    in.commit(bytes);
     received_bytes += bytes;
 }
 
@@ -267,7 +268,7 @@ void OutgoingLink::Socket::read_sealed() {
 
 // False: the link has ended.
 bool OutgoingLink::Socket::receive_sealed() {
-    const ssize_t got = tls->receive(socket.native_handle(), room);
+    const ssize_t got = tls->receive(socket.native_handle(), in.room());
     if (got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
         end(tls->error().empty() ? "connection lost" : tls->error());
         return false;
@@ -314,7 +315,7 @@ void OutgoingLink::end_unconfirmed_after(int ms) { socket_->unconfirmed_ms = ms;
 bool OutgoingLink::unresolved() const { return socket_->endpoints.empty(); }
 const std::string& OutgoingLink::error() const { return socket_->error; }
 std::size_t OutgoingLink::unsent() const { return socket_->out.size() - socket_->out_at + socket_->queued.size(); }
-Bytes OutgoingLink::received() const { return socket_->in; }
+Bytes OutgoingLink::received() const { return socket_->in.bytes(); }
 std::uint64_t OutgoingLink::progress() const { return socket_->progress; }
 
 void OutgoingLink::send(std::string bytes) {
@@ -335,7 +336,7 @@ void OutgoingLink::want_more() {
 std::uint64_t OutgoingLink::received_bytes() const { return socket_->received_bytes; }
 
 void OutgoingLink::consume(std::size_t bytes) {
-    socket_->in.erase(0, bytes);
+    socket_->in.consume(bytes);
     if (bytes > 0) socket_->most_received = socket_->usual_most;
     socket_->read();
 }
