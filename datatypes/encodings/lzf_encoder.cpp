@@ -4,6 +4,7 @@
 #include <liblzf/lzf.h>
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <cstdint>
 #include <cstring>
@@ -117,10 +118,49 @@ std::size_t lzf_encode_short(Bytes text, char* const to, std::size_t room) {
     return static_cast<std::size_t>(lzf_put_literals(out, text.substr(done)) - to);
 }
 
+// Whether zero bytes are as frequent as in random data, and the bytes after one never recur within the reach of a match.
+bool has_random_zeros(Bytes text) {
+    constexpr std::size_t kReach = 8192;
+    constexpr std::size_t kWindowBytes = 32768;
+    std::array<std::pair<std::uint32_t, std::size_t>, 256> seen{};  // four bytes and their position, by the first
+    std::size_t zeros = 0;
+    std::size_t window_start = 0;
+    const auto is_near_expected = [&](std::size_t at) {
+        const std::size_t expected = (at - window_start) / 256;
+        return zeros + expected / 3 + 8 >= expected && zeros <= expected + expected / 3 + 8;
+    };
+    const Bytes searched = text.substr(0, text.size() - sizeof(std::uint32_t));
+    for (std::size_t at = searched.find('\0'); at != Bytes::npos; at = searched.find('\0', at + 1)) {
+        if (at - window_start >= kWindowBytes) {
+            if (!is_near_expected(at)) return false;
+            window_start = at;
+            zeros = 0;
+        }
+        ++zeros;
+        const auto following = load_le<std::uint32_t>(text.data() + at + 1);
+        auto& [earlier, earlier_at] = seen[following & 255];
+        if (earlier == following && at - earlier_at <= kReach) return false;
+        earlier = following;
+        earlier_at = at;
+    }
+    return is_near_expected(text.size());
+}
+
+// Compressed and encrypted values are common, and LZF takes longer for them than for any others. The first test covers the
+// whole text at the speed of memchr. The second finds short repetitions without zeros.
+bool looks_random(Bytes text) {
+    constexpr std::size_t kMinBytes = 8192;
+    constexpr std::size_t kSampleBytes = 512;
+    std::array<char, kSampleBytes> sample;
+    return text.size() >= kMinBytes && has_random_zeros(text) &&
+           lzf_encode_short(text.substr(text.size() / 2, kSampleBytes), sample.data(), sample.size()) == 0;
+}
+
 }  // namespace
 
 std::size_t lzf_encode(Bytes text, char* to, std::size_t room) {
     if (text.size() >= kLzfMinMatch && text.size() <= kLzfMaxShortBytes) return lzf_encode_short(text, to, room);
+    if (looks_random(text)) return 0;
     return lzf_compress(text.data(), static_cast<unsigned>(text.size()), to, static_cast<unsigned>(room));
 }
 

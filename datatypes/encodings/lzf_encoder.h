@@ -5,6 +5,8 @@
 //
 // Long texts go to liblzf. Short ones do not, because liblzf starts with the hash table that its previous call left on
 // the stack, and testing those stale positions takes up to half of its time.
+//
+// A long text that looks like random bytes throughout is not tried.
 #pragma once
 
 #include <cstddef>

@@ -75,3 +75,27 @@ TEST_CASE("lzf encoder: texts on both sides of the limit for short ones decode")
         CHECK(decoded == text);
     }
 }
+
+TEST_CASE("lzf encoder: a long text is compressed even if much of it is random") {
+    Random random{7};
+    const auto noise = [&random](std::size_t size) {
+        std::string text(size, '\0');
+        for (char& byte : text) byte = static_cast<char>(random.next());
+        return text;
+    };
+    const auto repeated = [](int times, const auto& part) {
+        std::string text;
+        while (times-- > 0) text += part();
+        return text;
+    };
+    const auto is_compressed = [](const std::string& text) {
+        std::string output(text.size() - 4, '\0');
+        return lzf_encode(text, output.data(), output.size()) != 0;
+    };
+    const std::string period = noise(5000);
+    CHECK_FALSE(is_compressed(noise(100'000)));
+    CHECK(is_compressed(repeated(20, [&period] { return std::string{period}; })));
+    CHECK(is_compressed(repeated(1000, [&noise] { return "a constant header" + noise(80); })));
+    CHECK(is_compressed(noise(80'000) + std::string(20'000, 'x')));
+    CHECK(is_compressed(noise(10'000) + std::string(6000, '\0') + noise(80'000)));
+}
