@@ -52,9 +52,15 @@ std::size_t encode_segments(std::span<const Sample> samples, std::size_t max_byt
     return done;
 }
 
+unsigned next_shortening() {
+    thread_local unsigned chunks = 0;
+    return chunks++;
+}
+
 }  // namespace
 
-Chunk::Chunk(std::span<const Sample> samples, ChunkFormat format) : is_compressed_(format.is_compressed) {
+Chunk::Chunk(std::span<const Sample> samples, ChunkFormat format)
+    : is_compressed_(format.is_compressed), shortening_(next_shortening() & 15U) {
     if (samples.size() <= kMinPackedSamples || format.max_bytes < kMinPackedSamples * sizeof(Sample)) {
         restart_tail(samples.front());
         while (size_ < samples.size() && !is_full(format.max_bytes)) append(samples[size_]);
@@ -77,7 +83,8 @@ std::size_t Chunk::buffer_memory(std::size_t buffer_bytes) {
 
 bool Chunk::is_full(std::size_t max_bytes) const {
     const std::size_t bytes = segment_bytes_ + (std::size_t{time_bits_} + value_bits_) / CHAR_BIT;
-    return size_ >= kMaxSamples || bytes + sizeof(Sample) >= max_bytes;
+    const auto shortened = [this](std::size_t limit) { return limit - limit / kMaxSegmentSamples * shortening_; };
+    return size_ >= shortened(kMaxSamples) || bytes + sizeof(Sample) >= shortened(max_bytes);
 }
 
 std::size_t Chunk::segment_words() const { return words_for(std::size_t{segment_bytes_} * CHAR_BIT); }
@@ -138,7 +145,7 @@ TimeRange Chunk::decode_part(Timestamp time, Timestamp to, std::vector<Sample>& 
 
 void Chunk::append(Sample sample) {
     ++size_;
-    if (tail_size_ == kMaxSegmentSamples - 1) [[unlikely]] {
+    if (tail_size_ == kMaxSegmentSamples - 1 - shortening_) [[unlikely]] {
         std::vector<Sample> tail;
         decode_tail(kMaxTimestamp, tail);
         return pack_tail(tail, sample);

@@ -2,6 +2,7 @@
 //
 // Chunk: up to 1024 consecutive samples in one buffer. Appended samples enter the tail, two columns that grow towards
 // each other. When the tail has 256 samples it becomes a segment, which is faster to decode but cannot grow.
+// Each chunk lowers its limits by up to 6%, or series that are filled in lockstep would all pack in the same TS.MADD.
 //
 //     | segment | segment | ... | tail timestamps -> | zeros | <- tail values |
 //
@@ -87,7 +88,8 @@ class Chunk {
     std::uint16_t capacity_ = 0;
     std::uint16_t size_ = 1;
     std::uint8_t tail_size_ = 0;  // without last_
-    bool is_compressed_;
+    bool is_compressed_ : 1;
+    std::uint8_t shortening_ : 4;  // of each segment, in samples
 };
 
 }  // namespace keel::timeseries

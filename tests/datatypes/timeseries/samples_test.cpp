@@ -30,6 +30,19 @@ double any_sample_value(std::mt19937_64& random) {
     }
 }
 
+TEST_CASE("samples: series that are filled in lockstep pack at different times") {
+    const bool is_compressed = GENERATE(true, false);
+    std::vector<Samples> all(64);
+    for (Timestamp time = 0; time < 2500; ++time) {
+        const auto packs = std::ranges::count_if(all, [&](Samples& samples) {
+            const std::size_t before = samples.memory();
+            samples.put({time, static_cast<double>(time % 7)}, {.is_compressed = is_compressed});
+            return samples.memory() < before;  // a segment is smaller than the tail with its spare room
+        });
+        REQUIRE(packs <= 16);
+    }
+}
+
 TEST_CASE("time series: samples behave like a map, and a copy does not change") {
     const auto format = GENERATE(ChunkFormat{48, true}, ChunkFormat{256, true}, ChunkFormat{56, false});
     std::mt19937_64 random{test_seed()};
