@@ -29,8 +29,10 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
     } else {
         accepted.peer = address_text(peer);
         accepted.local = address_text(address_of(socket));
-        set_option(socket, IPPROTO_TCP, TCP_NODELAY, 1);
-        set_keepalive(socket, settings_.network.tcp_keepalive_s);
+        if (incoming.keepalive_s != settings_.network.tcp_keepalive_s) {
+            set_option(socket, SOL_SOCKET, SO_KEEPALIVE, 0);
+            set_keepalive(socket, settings_.network.tcp_keepalive_s);
+        }
     }
     const std::uint32_t max_clients = settings_.clients.max_clients;
     const auto is_full = [&] { return clients_.count() >= max_clients + reserved_.count(); };

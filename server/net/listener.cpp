@@ -36,6 +36,7 @@ struct Listeners::Listener {
     asio::steady_timer retry;                   // after an error such as too many open files
     std::string address;                        // host, or path
     int port = 0;
+    int keepalive_s = -1;  // see ConnectionSink::Incoming
     bool tls = false;
     bool unix_socket = false;
     UnixSocketName name;  // in the file system, of the unix socket
@@ -153,7 +154,8 @@ Result<std::unique_ptr<Listeners>> Listeners::open(asio::io_context& context, co
     const SharedPorts shared{previous};
     for (const Port port : {Port{network.port, false}, Port{tls_port, true}}) {
         if (port.number == 0) continue;
-        for (const std::string& entry : network.bind) KEEL_TRY(out->open_tcp(entry, port, previous));
+        for (const std::string& entry : network.bind)
+            KEEL_TRY(out->open_tcp(entry, port, network.tcp_keepalive_s, previous));
     }
     if (out->listeners_.empty() && !network.bind.empty() && (network.port != 0 || tls_port != 0)) {
         constexpr Bytes kNone = "This machine has none of the addresses of 'bind'";
@@ -180,7 +182,7 @@ int Listeners::shared_socket(const std::string& address, int port) const {
     return -1;
 }
 
-Status Listeners::open_tcp(const std::string& entry, Port port, const Listeners* previous) {
+Status Listeners::open_tcp(const std::string& entry, Port port, int keepalive_s, const Listeners* previous) {
     const bool optional = entry.starts_with('-');
     const std::string word = entry.substr(optional ? 1 : 0);
     const auto refused = [&](const Refusal& refusal) -> Status {
@@ -205,15 +207,20 @@ Status Listeners::open_tcp(const std::string& entry, Port port, const Listeners*
         if (same_address(*address, taken)) return {};  // two words for one address, such as localhost and 127.0.0.1
         return refused({EADDRINUSE, "bind: Address already in use"});
     }
-    if (socket.fd < 0) {
+    const bool is_new = socket.fd < 0;
+    if (is_new) {
         const bool overlaps = previous != nullptr && previous->holds_port(port.number);
         if (const Refusal refusal = bind_socket(*address, overlaps, socket.fd); refusal.error != 0)
             return refused(refusal);
+        // Accepted connections inherit these, which saves each of them five system calls.
+        set_option(socket.fd, IPPROTO_TCP, TCP_NODELAY, 1);
+        set_keepalive(socket.fd, keepalive_s);
     }
     auto listener = std::make_shared<Listener>(context_, socket.release());
     listener->address = word;
     listener->port = port.number;
     listener->tls = port.tls;
+    if (is_new) listener->keepalive_s = keepalive_s;
     listeners_.push_back(std::move(listener));
     return {};
 }
@@ -289,7 +296,7 @@ bool Listeners::Listener::accept(std::uint32_t most) {
     for (std::uint32_t i = 0; i < most; ++i) {
         const int connection = ::accept4(fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (connection >= 0) {
-            sink->on_connection({connection, address, unix_socket, tls});
+            sink->on_connection({connection, address, unix_socket, tls, keepalive_s});
             continue;
         }
         if (errno == EINTR || errno == ECONNABORTED) continue;

@@ -35,6 +35,7 @@ class ConnectionSink {
         Bytes listen_address;  // host or path
         bool unix_socket;
         bool tls;
+        int keepalive_s;  // the tcp-keepalive that the socket has inherited, with TCP_NODELAY; -1: unknown
     };
     virtual void on_connection(const Incoming& incoming) = 0;
     virtual void after_accepting() {}
@@ -74,7 +75,7 @@ class Listeners {
     };
     explicit Listeners(boost::asio::io_context& context);
     // One word of `bind`. Success, too, if it may be skipped (redis.conf says when).
-    Status open_tcp(const std::string& entry, Port port, const Listeners* previous);
+    Status open_tcp(const std::string& entry, Port port, int keepalive_s, const Listeners* previous);
     Status open_unix(const Network& network, Listeners* previous);
     [[nodiscard]] int shared_socket(const std::string& address, int port) const;
     [[nodiscard]] bool holds_port(int port) const;
