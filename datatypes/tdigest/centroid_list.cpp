@@ -25,10 +25,21 @@ void absorb(Centroid& into, Centroid other) {
     into.mean = interpolate(into.mean, other.mean, static_cast<double>(other.weight), static_cast<double>(into.weight));
 }
 
+// std::partition_point with conditional moves, since the outcome of each comparison is unpredictable.
+template <typename Iterator, typename IsBefore>
+Iterator end_of_prefix(Iterator first, Iterator end, IsBefore is_before) {
+    for (auto left = end - first + 1; left > 1;) {
+        const auto half = left / 2;
+        first += is_before(first[half - 1]) ? half : 0;
+        left -= half;
+    }
+    return first;
+}
+
 // The last page that starts at or below the value, or else the first one.
 Page* page_for(double value, Page* first, Page* end) {
     const auto starts_at_or_below = [value](const Page& page) { return page.centroids.front().mean <= value; };
-    return std::partition_point(first + 1, end, starts_at_or_below) - 1;
+    return end_of_prefix(first + 1, end, starts_at_or_below) - 1;
 }
 
 // Moves forward through the centroids, and sums the weights that it passes.
@@ -189,8 +200,8 @@ void CentroidList::insert_into(Page& page, std::span<const double> sorted) {
     auto unmoved_end = centroids.end() - std::ssize(sorted);
     auto moved = centroids.end();
     for (auto value = sorted.rbegin(); value != sorted.rend(); ++value) {
-        const auto greater = std::partition_point(centroids.begin(), unmoved_end,
-                                                  [&](const Centroid& centroid) { return centroid.mean <= *value; });
+        const auto greater = end_of_prefix(centroids.begin(), unmoved_end,
+                                           [&](const Centroid& centroid) { return centroid.mean <= *value; });
         moved = std::move_backward(greater, unmoved_end, moved);
         *--moved = {*value, 1};
         unmoved_end = greater;
