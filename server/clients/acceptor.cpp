@@ -22,13 +22,13 @@ namespace keel {
 
 void ClientAcceptor::on_connection(const Incoming& incoming) {
     const int socket = incoming.socket;
-    const SocketAddress peer = address_of_peer(socket);
+    const SocketAddress& peer = incoming.peer;
     Accepted accepted{socket, {}, {}, incoming.unix_socket, is_loopback(peer), nullptr};
     if (incoming.unix_socket) {
         accepted.peer = accepted.local = fmt::format("{}:0", incoming.listen_address);
     } else {
         accepted.peer = address_text(peer);
-        accepted.local = address_text(address_of(socket));
+        accepted.local = incoming.local.empty() ? address_text(address_of(socket)) : incoming.local;
         if (incoming.keepalive_s != settings_.network.tcp_keepalive_s) {
             set_option(socket, SOL_SOCKET, SO_KEEPALIVE, 0);
             set_keepalive(socket, settings_.network.tcp_keepalive_s);

@@ -35,6 +35,7 @@ struct Listeners::Listener {
     asio::posix::stream_descriptor descriptor;  // closes fd
     asio::steady_timer retry;                   // after an error such as too many open files
     std::string address;                        // host, or path
+    std::string local;                          // see ConnectionSink::Incoming
     int port = 0;
     int keepalive_s = -1;  // see ConnectionSink::Incoming
     bool tls = false;
@@ -220,6 +221,7 @@ Status Listeners::open_tcp(const std::string& entry, Port port, int keepalive_s,
     listener->address = word;
     listener->port = port.number;
     listener->tls = port.tls;
+    if (!is_wildcard(*address)) listener->local = address_text(*address);
     if (is_new) listener->keepalive_s = keepalive_s;
     listeners_.push_back(std::move(listener));
     return {};
@@ -294,9 +296,11 @@ void Listeners::Listener::wait(const std::shared_ptr<Listener>& self) {
 // Up to `most` of those that wait. False: nothing can be accepted for now, though connections wait.
 bool Listeners::Listener::accept(std::uint32_t most) {
     for (std::uint32_t i = 0; i < most; ++i) {
-        const int connection = ::accept4(fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        SocketAddress peer;
+        const int connection =
+            ::accept4(fd, reinterpret_cast<sockaddr*>(&peer.value), &peer.length, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (connection >= 0) {
-            sink->on_connection({connection, address, unix_socket, tls, keepalive_s});
+            sink->on_connection({connection, address, unix_socket, tls, peer, local, keepalive_s});
             continue;
         }
         if (errno == EINTR || errno == ECONNABORTED) continue;

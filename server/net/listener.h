@@ -18,6 +18,7 @@
 
 #include "conf/settings/network.h"
 #include "protocol/base/result.h"
+#include "server/net/socket_address.h"
 
 namespace boost::asio {
 class io_context;
@@ -35,6 +36,8 @@ class ConnectionSink {
         Bytes listen_address;  // host or path
         bool unix_socket;
         bool tls;
+        const SocketAddress& peer;
+        Bytes local;      // its own address as text, unless the listener has several
         int keepalive_s;  // the tcp-keepalive that the socket has inherited, with TCP_NODELAY; -1: unknown
     };
     virtual void on_connection(const Incoming& incoming) = 0;

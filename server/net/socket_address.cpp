@@ -21,11 +21,6 @@ const in6_addr& v6(const SocketAddress& address) {
 // At the same place for both families.
 in_port_t port_of(const SocketAddress& address) { return reinterpret_cast<const sockaddr_in&>(address.value).sin_port; }
 
-bool is_wildcard(const SocketAddress& address) {
-    if (address.family() == AF_INET) return v4(address).s_addr == INADDR_ANY;
-    return IN6_IS_ADDR_UNSPECIFIED(&v6(address));
-}
-
 bool same_host(const SocketAddress& one, const SocketAddress& other) {
     if (one.family() == AF_INET) return v4(one).s_addr == v4(other).s_addr;
     return IN6_ARE_ADDR_EQUAL(&v6(one), &v6(other));
@@ -79,6 +74,11 @@ bool is_loopback(const SocketAddress& address) {
         return IN6_IS_ADDR_LOOPBACK(&host) || (IN6_IS_ADDR_V4MAPPED(&host) && host.s6_addr[12] == 127);
     }
     return address.family() == AF_UNIX;
+}
+
+bool is_wildcard(const SocketAddress& address) {
+    if (address.family() == AF_INET) return v4(address).s_addr == INADDR_ANY;
+    return IN6_IS_ADDR_UNSPECIFIED(&v6(address));
 }
 
 bool same_address(const SocketAddress& one, const SocketAddress& other) {

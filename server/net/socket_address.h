@@ -31,6 +31,7 @@ SocketAddress address_of_peer(int socket);
 std::string address_text(const SocketAddress& address);
 
 bool is_loopback(const SocketAddress& address);
+bool is_wildcard(const SocketAddress& address);
 // Host and port are the same.
 bool same_address(const SocketAddress& one, const SocketAddress& other);
 // Whether a connection might come to either of two listening sockets: one address, or all addresses and one of them.
