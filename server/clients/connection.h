@@ -43,6 +43,10 @@ struct Connection final : Session {
     ssize_t send(std::span<iovec> pieces, std::size_t most);
     // There is something to be sent, or the socket has not taken yet what was.
     [[nodiscard]] bool has_output() const;
+    // The server has postponed requests that it has read. They run even if the connection breaks, as they would have at once.
+    [[nodiscard]] bool has_postponed_requests() const {
+        return parked == Parked::deferred || (resumed && !input.empty());
+    }
 
     // What the next send() returns, -errno for a failure, because a batch has sent already.
     static constexpr int kNotAhead = -0x7fffffff;

@@ -50,7 +50,11 @@ std::optional<epoll_event> InputReader::take_next_event() {
 
 void InputReader::on_ready(Connection& connection, std::uint32_t ready, const Received& ahead) {
     if (connection.buried) return;
-    if ((ready & (EPOLLERR | EPOLLHUP)) != 0 && (ready & EPOLLIN) == 0) return deps_.sessions.close(connection);
+    if ((ready & (EPOLLERR | EPOLLHUP)) != 0 && (ready & EPOLLIN) == 0) {
+        if (!connection.has_postponed_requests()) return deps_.sessions.close(connection);
+        connection.ended = true;
+        return;
+    }
     if ((ready & EPOLLOUT) != 0) deps_.write_queue.add(connection);
     if ((ready & (EPOLLRDHUP | EPOLLPRI)) != 0) [[unlikely]]
         note_behind(connection, ready);
@@ -202,7 +206,7 @@ bool InputReader::handle_result(Connection& connection, ssize_t result, int fail
         // A blocked or paused client is considered gone. Any other may have shut down only its sending side.
         const bool waits =
             connection.parked == Parked::paused || (connection.parked == Parked::blocked && !connection.is_slicing);
-        if (result < 0 || waits) {
+        if ((result < 0 && !connection.has_postponed_requests()) || waits) {
             // Requests that were read before the connection broke still run: the client may not need the replies.
             if (!deps_.batch.is_running() && connection.input.empty()) deps_.batch.run();
             deps_.sessions.close(connection);

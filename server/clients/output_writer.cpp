@@ -91,7 +91,11 @@ void OutputWriter::write(Connection& connection) {
         if (sent < 0) {
             if (errno == EINTR) continue;
             if (errno == EAGAIN) break;
-            return deps_.sessions.close(session);
+            if (!connection.has_postponed_requests()) return deps_.sessions.close(session);
+            const std::size_t dropped = std::min(share, session.output.bytes());
+            session.output.consume(dropped);
+            session.bytes_out += dropped;
+            break;
         }
         const auto bytes = static_cast<std::size_t>(sent);
         note_sent(connection, bytes);
