@@ -146,13 +146,32 @@ bool has_random_zeros(Bytes text) {
     return is_near_expected(text.size());
 }
 
-// Compressed and encrypted values are common, and LZF takes longer for them than for any others. The first test covers the
-// whole text at the speed of memchr. The second finds short repetitions without zeros.
+// Whether half of the bytes in each window have their top bit set, which a few percent of ASCII prevent.
+bool has_random_top_bits(Bytes text) {
+    constexpr std::size_t kWindowBytes = 8192;
+    constexpr std::uint64_t kFiveSigma = 226;
+    constexpr std::size_t kRunBytes = 128;  // their sum fits into a byte
+    constexpr std::uint64_t kLowBits = 0x0101010101010101;
+    for (; text.size() >= kWindowBytes; text.remove_prefix(kWindowBytes)) {
+        std::uint64_t count = 0;
+        for (std::size_t run = 0; run < kWindowBytes; run += kRunBytes) {
+            std::uint64_t sums = 0;
+            for (std::size_t at = 0; at < kRunBytes; at += sizeof(sums))
+                sums += load_le<std::uint64_t>(text.data() + run + at) >> 7 & kLowBits;
+            count += sums * kLowBits >> 56;
+        }
+        if (count + kFiveSigma < kWindowBytes / 2 || count > kWindowBytes / 2 + kFiveSigma) return false;
+    }
+    return true;
+}
+
+// Compressed and encrypted values are common, and LZF takes longer for them than for any others. Two tests cover the whole
+// text in a small part of that time. The third finds short repetitions without zeros.
 bool looks_random(Bytes text) {
     constexpr std::size_t kMinBytes = 8192;
     constexpr std::size_t kSampleBytes = 512;
     std::array<char, kSampleBytes> sample;
-    return text.size() >= kMinBytes && has_random_zeros(text) &&
+    return text.size() >= kMinBytes && has_random_top_bits(text) && has_random_zeros(text) &&
            lzf_encode_short(text.substr(text.size() / 2, kSampleBytes), sample.data(), sample.size()) == 0;
 }
 

@@ -96,6 +96,9 @@ TEST_CASE("lzf encoder: a long text is compressed even if much of it is random")
     CHECK_FALSE(is_compressed(noise(100'000)));
     CHECK(is_compressed(repeated(20, [&period] { return std::string{period}; })));
     CHECK(is_compressed(repeated(1000, [&noise] { return "a constant header" + noise(80); })));
+    std::string header;
+    while (header.size() < 200) header += static_cast<char>('!' + random.below(90));
+    CHECK(is_compressed(repeated(100, [&] { return header + noise(800); })));
     CHECK(is_compressed(noise(80'000) + std::string(20'000, 'x')));
     CHECK(is_compressed(noise(10'000) + std::string(6000, '\0') + noise(80'000)));
 }
