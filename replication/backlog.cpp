@@ -55,22 +55,19 @@ void Backlog::append(Bytes bytes, Block* block) {
     }
 }
 
-void Backlog::drop_before(std::uint64_t offset, std::uint64_t sent_offset) {
-    while (parts_.size() > 1 && parts_.front().end() <= (parts_.front().own ? offset : std::min(offset, sent_offset))) {
+void Backlog::drop_before(std::uint64_t offset) {
+    while (parts_.size() > 1 && parts_.front().end() <= offset) {
         const Part& part = parts_.front();
         if (part.argument) memory_bytes_ -= BufferedBlock::memory_of(part.block());
         if (part.own && part.at + part.size == block_bytes_) memory_bytes_ -= own_block_memory();  // its last part
         first_ = part.end();
         parts_.pop_front();
     }
-    if (!parts_.empty() && parts_.front().argument && parts_.front().end() <= sent_offset)
-        shorten_first_argument(offset);
 }
 
-// An argument that is much larger than the backlog is replaced by a copy of the end that is still needed. That waits until
-// the replicas have received all of it: until then, their output refers to the block.
 void Backlog::shorten_first_argument(std::uint64_t offset) {
     constexpr std::uint64_t kMinFreedBytes = 4 << 20;
+    if (parts_.empty() || !parts_.front().argument) return;
     Part& part = parts_.front();
     if (offset < part.offset + std::max<std::uint64_t>(kMinFreedBytes, part.size / 2) || offset >= part.end()) return;
     const Bytes rest = part.block().bytes().substr(offset - part.offset);
@@ -86,7 +83,7 @@ Backlog::Piece Backlog::piece(std::uint64_t offset, std::size_t most) const {
                            ? parts_.back()
                            : *std::prev(std::ranges::upper_bound(parts_, offset, {}, &Part::offset));
     const auto into = static_cast<std::size_t>(offset - part.offset);
-    return {&part.block(), part.at + into, std::min(most, part.size - into)};
+    return {&part.block(), part.at + into, std::min(most, part.size - into), !part.own};
 }
 
 }  // namespace keel::repl

@@ -6,7 +6,7 @@
 //               ^ first()                                                                              ^ end()
 //
 // A large argument stays in its own block, which the keyspace and the AOF share.
-// Output buffers of replicas refer to the blocks. A block that was dropped here is freed when the last of them was sent.
+// Output buffers of replicas refer to the other blocks. A block that was dropped here is freed when the last of them was sent.
 //
 // Invariants:
 //   1. Bytes from first() to end() are there without a gap.
@@ -35,9 +35,10 @@ class Backlog {
 
     // `block` consists of the bytes, or is null.
     void append(Bytes bytes, Block* block = nullptr);
-    // Drops whole blocks in front of `offset`. A large argument stays until `sent_offset` has passed it too, since nothing
-    // else accounts for its memory.
-    void drop_before(std::uint64_t offset, std::uint64_t sent_offset);
+    // Drops whole blocks in front of `offset`.
+    void drop_before(std::uint64_t offset);
+    // After that, replaces an argument that begins far in front of `offset` by a copy of its end.
+    void shorten_first_argument(std::uint64_t offset);
 
     [[nodiscard]] std::uint64_t first() const { return first_; }
     [[nodiscard]] std::uint64_t end() const { return end_; }
@@ -48,6 +49,7 @@ class Backlog {
         Block* block;
         std::size_t at;  // in the block
         std::size_t size;
+        bool is_argument;  // copy it: another owner of the block would keep a deleted value counted as data
     };
     // The bytes from `offset` on, as far as they lie in one block, at most `most`. offset < end().
     [[nodiscard]] Piece piece(std::uint64_t offset, std::size_t most) const;
@@ -69,7 +71,6 @@ class Backlog {
 
     void clear();
     [[nodiscard]] std::size_t own_block_memory() const { return block_bytes_ + sizeof(Block) + 2; }
-    void shorten_first_argument(std::uint64_t offset);
 
     std::deque<Part> parts_;
     BlockPtr filling_;  // the block that takes the next copied bytes

@@ -539,7 +539,10 @@ void Replicas::feed(Replica& replica, std::size_t max_unsent) {
     while (replica.offset < backlog_.end() && replica.output->unsent() < max_unsent) {
         const Backlog::Piece piece = backlog_.piece(replica.offset, kMaxAhead);
         if (framed) write_frame(*replica.output, FrameKind::stream, piece.size);
-        pass(*replica.output, *piece.block, piece.at, piece.size);
+        if (piece.is_argument)
+            replica.output->write(piece.block->bytes().substr(piece.at, piece.size));
+        else
+            pass(*replica.output, *piece.block, piece.at, piece.size);
         replica.offset += piece.size;
     }
 }
@@ -607,13 +610,10 @@ void Replicas::limit_backlog() {
         const bool is_too_far = limit.hard_bytes != 0 && end - *reserved_offset_ > limit.hard_bytes;
         if (is_too_far || now_us - reserved_us_ > kMaxReservationUs) reserved_offset_.reset();
     }
-    std::uint64_t sent = end;
-    for (const auto& replica : replicas_) {
-        if (reads_stream(*replica))
-            sent =
-                std::min(sent, replica->offset - std::min<std::uint64_t>(replica->offset, replica->output->unsent()));
-    }
-    backlog_.drop_before(std::min({end - std::min(end, size), lowest_offset(), reserved_offset_.value_or(end)}), sent);
+    const std::uint64_t kept_from = end - std::min(end, size);
+    const std::uint64_t needed_from = std::min({kept_from, lowest_offset(), reserved_offset_.value_or(end)});
+    backlog_.drop_before(needed_from);
+    if (needed_from == kept_from) backlog_.shorten_first_argument(kept_from);  // not again and again while it is sent
 }
 
 void Replicas::drop(Replica& replica, Bytes why) {

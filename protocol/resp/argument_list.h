@@ -84,15 +84,15 @@ class ArgumentList {
     void keep(std::unique_ptr<char[]> memory) { kept_.push_back(std::move(memory)); }
 
     // The argument at `index` lies in `block`.
-    void adopted(std::size_t index, LargeBlock block) { adopted_.emplace_back(index, std::move(block)); }
+    void adopted(std::size_t index, LargeBlock block) {
+        adopted_.push_back({index, block.bytes(), std::move(block), nullptr});
+    }
 
     // The block of the argument at `index`, for good; nothing if it has none. The argument's view stays valid as long
     // as the taker keeps the bytes.
     [[nodiscard]] std::optional<LargeBlock> take(std::size_t index) {
-        for (auto& [at, block] : adopted_) {  // linear: most batches have none
-            if (at != index) continue;
-            at = kTaken;
-            return std::move(block);
+        for (Large& large : adopted_) {  // linear: most batches have none
+            if (large.index == index) return std::exchange(large.unshared, std::nullopt);
         }
         return std::nullopt;
     }
@@ -100,26 +100,26 @@ class ArgumentList {
     // The Block that consists of this argument, for sharing; null if there is none. A LargeBlock must have its header as
     // headroom, and cannot be taken afterwards.
     [[nodiscard]] Block* block_of(Bytes word) {
-        for (const BlockPtr& block : blocks_) {
-            if (block->data() == word.data()) return block.get();
-        }
-        for (auto& [at, large] : adopted_) {
-            if (at == kTaken || large.bytes() != word.data()) continue;
-            at = kTaken;
-            return blocks_.emplace_back(new (large.release()) Block{word.size(), word.size()}).get();
+        for (std::size_t tried = 0; tried < adopted_.size(); ++tried, ++cursor_) {
+            if (cursor_ >= adopted_.size()) cursor_ = 0;
+            Large& large = adopted_[cursor_];
+            if (large.bytes != word.data() || (!large.unshared && !large.shared)) continue;
+            if (large.unshared) large.shared.reset(new (large.unshared->release()) Block{word.size(), word.size()});
+            large.unshared.reset();
+            return large.shared.get();
         }
         return nullptr;
     }
     // Copies the argument at `index` into a Block.
     Block& move_to_block(std::size_t index) {
-        Block& block = *blocks_.emplace_back(Block::copy_of(slots_[index], slots_[index].size()));
+        Block& block = *Block::copy_of(slots_[index], slots_[index].size());
+        adopted_.push_back({index, block.data(), std::nullopt, BlockPtr{&block}});
         slots_[index] = block.bytes();
         return block;
     }
 
     void clear() noexcept {
         size_ = 0;
-        if (!blocks_.empty()) blocks_.clear();
         if (!kept_.empty()) kept_.clear();
         if (!adopted_.empty()) adopted_.clear();
         if (slots_.size() > kMostIdleSlots) [[unlikely]]
@@ -127,14 +127,19 @@ class ArgumentList {
     }
 
   private:
-    static constexpr std::size_t kTaken = ~std::size_t{0};
     static constexpr std::size_t kMostIdleSlots = 16'384;  // a request of a million arguments leaves no trace
 
     std::vector<Bytes> slots_;  // the first size_ are in use
     std::size_t size_ = 0;
     std::vector<std::unique_ptr<char[]>> kept_;
-    std::vector<std::pair<std::size_t, LargeBlock>> adopted_;
-    std::vector<BlockPtr> blocks_;
+    struct Large {
+        std::size_t index;
+        const char* bytes;
+        std::optional<LargeBlock> unshared;
+        BlockPtr shared;
+    };
+    std::vector<Large> adopted_;
+    std::size_t cursor_ = 0;  // where block_of() looks first: it is asked in the order of the arguments
 };
 
 }  // namespace keel

@@ -45,9 +45,9 @@ MemoryReport memory_report(const Server& server) {
     out.backlog = server.replicator.node().backlog().memory_bytes();
     // A shared block counts once, and as data while the keyspace holds it.
     const std::uint64_t shared_bytes = BufferedBlock::overcounted_bytes();
-    const std::uint64_t shared_by_log = std::min(out.log, shared_bytes);
-    out.log -= shared_by_log;
-    out.backlog -= std::min(out.backlog, shared_bytes - shared_by_log);
+    const std::uint64_t shared_by_backlog = std::min(out.backlog, shared_bytes);
+    out.backlog -= shared_by_backlog;
+    out.log -= std::min(out.log, shared_bytes - shared_by_backlog);
     out.stored_stream = server.replicator.node().link().stored_bytes();
     out.read_views = server.keyspace.views.extra_bytes();
     if (server.cluster) out.cluster_links = server.cluster->links().memory_bytes();

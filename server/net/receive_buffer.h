@@ -18,7 +18,7 @@ namespace keel {
 
 class ReceiveBuffer {
   public:
-    // A larger buffer than `max_idle_bytes` is freed as soon as it is mostly unused.
+    // A larger buffer than `max_idle_bytes` is freed when it has been mostly unused for many reads.
     ReceiveBuffer(std::size_t read_bytes, std::size_t max_idle_bytes)
         : read_bytes_(read_bytes), max_idle_bytes_(max_idle_bytes) {}
 
@@ -29,7 +29,8 @@ class ReceiveBuffer {
     [[nodiscard]] std::span<char> room() {
         const std::size_t needed = size() + read_bytes_;
         if (size() == 0) begin_ = end_ = 0;
-        if (capacity_ > max_idle_bytes_ && capacity_ > 4 * needed)
+        small_reads_ = capacity_ > max_idle_bytes_ && capacity_ > 4 * needed ? small_reads_ + 1 : 0;
+        if (small_reads_ > kMaxSmallReads)
             move_to(needed);
         else if (capacity_ - end_ < read_bytes_)
             move_to(std::max(capacity_, needed + size()));  // at least as much is consumed before the next move
@@ -39,6 +40,9 @@ class ReceiveBuffer {
     void commit(std::size_t bytes) { end_ += bytes; }
 
   private:
+    // A stream of large values would otherwise grow a new buffer for each.
+    static constexpr std::size_t kMaxSmallReads = 4096;
+
     void move_to(std::size_t capacity) {
         const Bytes kept = bytes();
         std::unique_ptr<char[]> old;
@@ -55,6 +59,7 @@ class ReceiveBuffer {
     std::size_t capacity_ = 0;
     std::size_t begin_ = 0;
     std::size_t end_ = 0;
+    std::size_t small_reads_ = 0;
 };
 
 }  // namespace keel

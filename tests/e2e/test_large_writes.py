@@ -75,6 +75,16 @@ def test_maxmemory_counts_a_shared_value_as_data_until_it_is_deleted(start):
         assert stat(c, "mem_not_counted_for_evict") > 20 * MB
 
 
+def test_a_deleted_value_that_a_replica_has_yet_to_receive_does_not_count_for_maxmemory(start):
+    server = primary(start, {"maxmemory": "40mb"})
+    replica = replica_of(start, server)
+    together(server, replica)
+    with server.client() as c, stopped(replica):
+        assert [c("SET", "key", noise(0, 30 * MB)), c("DEL", "key")] == ["OK", 1]
+        wait_for(lambda: stat(c, "used_memory") - stat(c, "mem_not_counted_for_evict") < 10 * MB, 30)
+    together(server, replica)
+
+
 def test_the_backlog_does_not_keep_a_value_that_is_larger_than_itself(start):
     server = primary(start, {"repl-backlog-size": "1mb"})
     together(server, replica_of(start, server))

@@ -30,7 +30,7 @@ TEST_CASE("backlog: it keeps the end of a stream with shared blocks, in bounded 
         backlog.append(bytes, block.get());
         stream += bytes;
         const std::size_t wanted = stream.size() - std::min(stream.size(), kSize);
-        backlog.drop_before(wanted, stream.size());
+        backlog.drop_before(wanted);
         REQUIRE(backlog.first() <= wanted);
         const std::size_t from = backlog.first() + random.below(stream.size() - backlog.first());
         REQUIRE(read_backlog(backlog, from) == stream.substr(from));
@@ -39,16 +39,15 @@ TEST_CASE("backlog: it keeps the end of a stream with shared blocks, in bounded 
     }
 }
 
-TEST_CASE("backlog: a huge argument stays until it is sent, and then only its end does") {
+TEST_CASE("backlog: only the end of a huge argument stays") {
     const std::string value(std::size_t{8} << 20, 'x');
     const BlockPtr block{Block::copy_of(value, value.size())};
     Backlog backlog;
     backlog.begin(0, 1000);
     backlog.append(value, block.get());
     backlog.append("\r\n");
-    backlog.drop_before(backlog.end() - 1, value.size() - 1);
-    CHECK(backlog.first() == 0);
-    backlog.drop_before(backlog.end() - 1000, backlog.end());
+    backlog.drop_before(backlog.end() - 1000);
+    backlog.shorten_first_argument(backlog.end() - 1000);
     CHECK_FALSE(block->shared());
     CHECK(read_backlog(backlog, backlog.first()) == value.substr(0, 998) + "\r\n");
 }

@@ -25,7 +25,8 @@ TEST_CASE("spliced bytes: they equal a string that is edited alike") {
             spliced.insert(at, bytes);
             model.insert(at, bytes);
         } else {
-            edit % 2 == 0 ? spliced.append(*BlockPtr{Block::copy_of(bytes, bytes.size())}) : void(spliced.text() += bytes);
+            edit % 2 == 0 ? spliced.append(*BlockPtr{Block::copy_of(bytes, bytes.size())})
+                          : void(spliced.text() += bytes);
             model += bytes;
         }
         if (edit <= 1) boundaries.resize(kept);
@@ -42,7 +43,9 @@ TEST_CASE("spliced bytes: a shared block counts for the buffers once, and only w
     const std::size_t block_bytes = BufferedBlock::memory_of(*value);
     SplicedBytes aof;
     SplicedBytes backlog;
-    const auto counted = [&] { return aof.memory_bytes() + backlog.memory_bytes() - BufferedBlock::overcounted_bytes(); };
+    const auto counted = [&] {
+        return aof.memory_bytes() + backlog.memory_bytes() - BufferedBlock::overcounted_bytes();
+    };
     aof.append(*value);
     backlog.append(*value);
     CHECK(counted() == 0);
