@@ -5,7 +5,7 @@
 //
 //     std::unique_ptr<Precomputation> plan_copy(Context& cx, PrecomputationInputs& inputs) {   // CommandSpec::precompute
 //         const Entry* source = inputs.read(cx.next_key());
-//         return is_large(source) ? std::make_unique<Copying>(source->value()) : nullptr;
+//         return source != nullptr ? std::make_unique<Copying>(source->value()) : nullptr;
 //     }
 //     const auto copying = take_precomputed<Copying>(cx);                                      // in the handler
 //     const ValueRef copy = copying ? copying->release() : clone(entry->value());
@@ -33,13 +33,15 @@
 
 namespace keel {
 
-// From this many elements on, a command takes about half a millisecond.
-inline constexpr std::size_t kPrecomputedElements = 4096;
+// A command that is estimated to take less runs at once.
+inline constexpr std::uint64_t kMinPrecomputedNs = 1'000'000;
 
 class Precomputation {
   public:
     virtual ~Precomputation() = default;
 
+    // How long the command would take at once, within a factor of about two.
+    [[nodiscard]] virtual std::uint64_t estimated_ns() const = 0;
     // The steps are destroyed before this object.
     virtual Steps compute() = 0;
     // Memory that the handler has passed to this object, to be freed with it.

@@ -185,10 +185,11 @@ void Command::derive_shortcuts() {
     }
     // A handler that is bound to no object and has keys belongs to a data type, and sees only its Context.
     const bool is_simple = spec_->run.plain() != nullptr && parent_ == nullptr && spec_->subcommands.empty() &&
-                           first_key_ != 0 && is(Flag::write | Flag::readonly) && spec_->precompute == nullptr &&
+                           first_key_ != 0 && is(Flag::write | Flag::readonly) &&
                            !is(Flag::blocking | Flag::is_protected | Flag::no_multi | Flag::admin);
     if (!is_simple) return;
     simple_handler_ = spec_->run.plain();
+    if (spec_->precompute != nullptr) return;
     const int arity = spec_->arity.value;
     simple_words_ = static_cast<std::size_t>(std::abs(arity));
     simple_more_words_ = arity < 0 ? std::numeric_limits<std::uint32_t>::max() : 0;

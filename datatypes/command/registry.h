@@ -57,6 +57,10 @@ class Command {
     // A valid call with so many words of a simple command: one that works on keys, cannot block, has no restriction of
     // its own, and changes nothing of the session or the server but data.
     [[nodiscard]] bool is_simple_call(std::size_t words) const { return words - simple_words_ <= simple_more_words_; }
+    // The same for a command that may be precomputed, which is simple only if its values are small.
+    [[nodiscard]] bool is_simple_if_short(std::size_t words) const {
+        return spec_->precompute != nullptr && simple_handler_ != nullptr && spec_->arity.accepts(words);
+    }
     // False if its first key usually holds a string.
     [[nodiscard]] bool has_collection() const { return has_collection_; }
     // Whether its arguments name members of the first key: first a field of a hash, or last a member of a set.

@@ -8,6 +8,7 @@
 #include <new>
 
 #include "datatypes/encodings/fresh_memory.h"
+#include "datatypes/encodings/idle_meter.h"
 #include "datatypes/encodings/small_heap.h"
 #include "protocol/base/check.h"
 
@@ -67,6 +68,7 @@ void* LineHeap::compact(void* p, unsigned lines) {
 void* LineHeap::allocate(unsigned lines) {
     KEEL_DCHECK(lines > 0 && lines <= kMaxLines);
     const SpinGuard guard{lock_, small_heap().shared()};
+    const IdleMeter meter{*this};
     Chunk* chunk = chunk_for(lines);
     const Fit fit = best_fit(*chunk, lines);
     if (chunk == empty_) empty_ = nullptr;
@@ -82,6 +84,7 @@ void LineHeap::free(void* p, unsigned lines) noexcept {
     auto* chunk = reinterpret_cast<Chunk*>(address & ~(std::uintptr_t{kChunkBytes} - 1));
     const auto start = static_cast<unsigned>(address % kChunkBytes / kLineBytes);
     const SpinGuard guard{lock_, small_heap().shared()};
+    const IdleMeter meter{*this};
     chunk->set(start, lines, true);
     chunk->free_lines += lines;
     const unsigned run = chunk->next_line(start + lines, false) - chunk->run_start(start);

@@ -10,6 +10,7 @@
 #include <new>
 
 #include "datatypes/encodings/fresh_memory.h"
+#include "datatypes/encodings/idle_meter.h"
 #include "datatypes/encodings/prefetch.h"
 #include "protocol/base/check.h"
 #include "protocol/base/memory_use.h"
@@ -168,6 +169,7 @@ void SmallHeap::share(bool on) noexcept {
 
 void* SmallHeap::allocate_shared(std::size_t n) {
     const SpinGuard guard{lock_, true};
+    const IdleMeter meter{*this};
     return take(class_of(n));
 }
 
@@ -198,6 +200,7 @@ void SmallHeap::free_shared(void* p) noexcept {
         return;
     }
     const SpinGuard guard{lock_, true};
+    const IdleMeter meter{*this};
     Slab* emptied = put(p);
     if (emptied != nullptr) retire(emptied);
 }

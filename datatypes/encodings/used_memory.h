@@ -3,6 +3,7 @@
 // Bytes the program really uses: what malloc gave, less what our two heaps hold in reserve.
 #pragma once
 
+#include "datatypes/encodings/idle_meter.h"
 #include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/small_heap.h"
 #include "protocol/base/memory_use.h"
@@ -15,6 +16,13 @@ template <class Heap>
     const std::uint64_t used = heap.bytes_used();
     const std::uint64_t reserved = heap.bytes_reserved();
     return reserved > used ? reserved - used : 0;
+}
+
+// The difference of two calls is what the event loop has added to the heaps' idle bytes, if they were shared at both or at
+// neither.
+[[nodiscard]] inline std::int64_t idle_balance_of_loop() noexcept {
+    if (small_heap().shared()) return thread_idle_bytes;
+    return static_cast<std::int64_t>(idle_bytes(small_heap()) + idle_bytes(line_heap()));
 }
 
 // A few loads: cheap enough to ask before every command.

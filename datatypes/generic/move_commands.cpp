@@ -2,6 +2,8 @@
 //
 // A value under another key or in another database: RENAME, MOVE take it there, COPY makes a second one. Deadline
 // and value go along.
+#include <algorithm>
+
 #include "datatypes/command/context.h"
 #include "datatypes/command/database_index.h"
 #include "datatypes/command/precomputation.h"
@@ -119,6 +121,11 @@ bool can_peers_copy(Type type) { return !is_extension(type) || type == Type::jso
 class Cloning final : public Precomputation {
   public:
     explicit Cloning(const ValueRef& original) : original_(original) {}
+    [[nodiscard]] std::uint64_t estimated_ns() const override {
+        constexpr std::uint64_t kAllocationNs = 100;
+        const TypeOps& ops = type_ops(original_.type);
+        return std::max<std::uint64_t>(kAllocationNs * ops.free_effort(original_), ops.memory(original_));
+    }
     Steps compute() override { return type_ops(original_.type).clone_in_steps(original_, clone_); }
     [[nodiscard]] ValueRef release() { return clone_.release(); }
 
@@ -128,7 +135,6 @@ class Cloning final : public Precomputation {
 };
 
 std::unique_ptr<Precomputation> plan_copy(Context& cx, PrecomputationInputs& inputs) {
-    constexpr std::size_t kMinBytes = std::size_t{512} * 1024;
     const Key from = cx.next_key();
     const Key to = cx.next_key();
     const Entry* const entry = inputs.read(from);
@@ -136,11 +142,8 @@ std::unique_ptr<Precomputation> plan_copy(Context& cx, PrecomputationInputs& inp
     if (entry == nullptr || !options) return nullptr;
     if (options->target == &cx.db() && from.text == to.text) return nullptr;
     if (!options->replace && options->target->peek(to) != nullptr) return nullptr;
-    const ValueRef value = entry->value();
-    const TypeOps& ops = type_ops(value.type);
-    if (ops.clone_in_steps == nullptr) return nullptr;
-    const bool is_long = ops.free_effort(value) >= kPrecomputedElements || ops.memory(value) >= kMinBytes;
-    return is_long ? std::make_unique<Cloning>(value) : nullptr;
+    if (type_ops(entry->type()).clone_in_steps == nullptr) return nullptr;
+    return std::make_unique<Cloning>(entry->value());
 }
 
 // COPY source destination [DB db] [REPLACE]

@@ -185,6 +185,11 @@ class PlainSort final : public Precomputation {
         if (request_.destination) request_.destination = Bytes{};  // the arguments end before the steps
     }
 
+    [[nodiscard]] std::uint64_t estimated_ns() const override {
+        constexpr std::uint64_t kItemNs = 150;
+        return kItemNs * type_ops(value_.type).count(value_);
+    }
+
     Steps compute() override {
         constexpr std::size_t kItemsPerStep = 256;
         locale_ = std::setlocale(LC_COLLATE, nullptr);
@@ -240,8 +245,7 @@ std::unique_ptr<Precomputation> plan_sort(Context& cx, PrecomputationInputs& inp
     const Entry* const entry = inputs.read(cx.next_key());
     Result<SortRequest> request = read_request(cx, kDialect, KeyAccess{nullptr});  // the handler reports denials
     if (entry == nullptr || !request || request->by || !request->gets.empty()) return nullptr;
-    const TypeOps& ops = type_ops(entry->type());
-    if (ops.each_in_steps == nullptr || ops.count(entry->value()) < kPrecomputedElements) return nullptr;
+    if (type_ops(entry->type()).each_in_steps == nullptr) return nullptr;
     return std::make_unique<PlainSort>(cx, std::move(*request), entry->value());
 }
 

@@ -253,7 +253,10 @@ class Combination final : public Precomputation {
     }
 
     // An upper bound of the lookups.
-    [[nodiscard]] std::size_t work() const { return walk_.max_count() * (walk_.passes() == 1 ? sources_.size() : 1); }
+    [[nodiscard]] std::uint64_t estimated_ns() const override {
+        constexpr std::uint64_t kLookupNs = 80;
+        return kLookupNs * walk_.max_count() * (walk_.passes() == 1 ? sources_.size() : 1);
+    }
 
     Steps compute() override {
         const auto take = [this](const Member& member) {
@@ -286,9 +289,7 @@ template <class Walk>
 std::unique_ptr<Precomputation> plan_walk(Context& cx, PrecomputationInputs& inputs, std::size_t keys, Goal goal) {
     Result<Sources> sources = read_sources(cx, keys, [&inputs](const Key& key) { return inputs.read(key); });
     if (!sources || all_intsets(*sources)) return nullptr;
-    auto combination = std::make_unique<Combination<Walk>>(cx, std::move(*sources), goal);
-    if (combination->work() < kPrecomputedElements) return nullptr;
-    return combination;
+    return std::make_unique<Combination<Walk>>(cx, std::move(*sources), goal);
 }
 
 // ---- The commands ----

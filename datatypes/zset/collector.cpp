@@ -97,14 +97,17 @@ ZSet Collector::finish(Limits limits) && {
         return small;
     }
     build(limits).finish();
+    return ZSet{std::move(*this).finish_big(), limits};
+}
+
+ValueRef Collector::finish_big() && {
     auto big = std::make_unique<Big>();
     big->table = std::move(table_);
     big->order = std::move(order_);
     big->member_bytes = member_bytes_;
     members_.clear();
     keys_.clear();
-    return ZSet{{.type = Type::zset, .form = static_cast<std::uint8_t>(Form::skiplist), .payload = big.release()},
-                limits};
+    return {.type = Type::zset, .form = static_cast<std::uint8_t>(Form::skiplist), .payload = big.release()};
 }
 
 }  // namespace keel::zset

@@ -43,6 +43,8 @@ class Collector {
     Steps build(Limits limits);
     // The sorted set, in the encoding that the limits select.
     [[nodiscard]] ZSet finish(Limits limits) &&;
+    // The same in the skiplist encoding, after build(). The payload is the caller's.
+    [[nodiscard]] ValueRef finish_big() &&;
 
   private:
     // The score is copied so that sorting reads a member only to break a tie.

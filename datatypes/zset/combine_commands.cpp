@@ -264,8 +264,11 @@ class Combination final : public Precomputation {
         : request_(std::move(request)), dialect_(dialect), limits_(limits_of(cx.settings)) {}
 
     // An upper bound of the members that it visits.
-    [[nodiscard]] std::size_t work() const {
-        return dialect_.kind == Kind::join ? total_size(request_.inputs) : first().size() * request_.inputs.size();
+    [[nodiscard]] std::uint64_t estimated_ns() const override {
+        constexpr std::uint64_t kUnitedMemberNs = 250;
+        constexpr std::uint64_t kLookupNs = 125;
+        return dialect_.kind == Kind::join ? kUnitedMemberNs * total_size(request_.inputs)
+                                           : kLookupNs * first().size() * request_.inputs.size();
     }
     void write_reply_ahead(const Context& cx) { reply_.emplace(cx); }
 
@@ -392,7 +395,6 @@ std::unique_ptr<Precomputation> plan_combination(Context& cx, PrecomputationInpu
     Result<Request> request = read_request(cx, kDialect, [&inputs](const Key& key) { return inputs.read(key); });
     if (!request || request->limit != 0) return nullptr;  // with a LIMIT it usually ends early
     auto combination = std::make_unique<Combination>(cx, std::move(*request), kDialect);
-    if (combination->work() < kPrecomputedElements) return nullptr;
     if (!kDialect.stores) combination->write_reply_ahead(cx);
     return combination;
 }

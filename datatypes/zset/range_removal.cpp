@@ -11,9 +11,8 @@ constexpr std::size_t kRemovedPerStep = 128;
 }  // namespace
 
 bool RangeRemoval::is_worthwhile(const ZSetView& set, Ranks ranks) {
-    constexpr std::size_t kMinRemoved = 2 * kPrecomputedElements;
     constexpr std::size_t kMaxCopiedPerRemoved = 64;
-    return set.is_big() && ranks.count >= kMinRemoved && ranks.count >= set.size() / kMaxCopiedPerRemoved &&
+    return set.is_big() && ranks.count > 0 && ranks.count >= set.size() / kMaxCopiedPerRemoved &&
            ranks.count < set.size();
 }
 

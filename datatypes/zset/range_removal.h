@@ -13,18 +13,21 @@ namespace keel::zset {
 
 class RangeRemoval final : public Precomputation {
   public:
-    // Whether removing so many members at once would be long, and copying the structure is not much longer.
+    // Whether copying the structure takes not much longer than removing so many members at once.
     [[nodiscard]] static bool is_worthwhile(const ZSetView& set, Ranks ranks);
 
     RangeRemoval(const Big& set, Ranks ranks) : set_(set), ranks_(ranks) {}
     ~RangeRemoval() override;
 
+    [[nodiscard]] std::uint64_t estimated_ns() const override { return kRemovalNs * ranks_.count; }
     Steps compute() override;
     // For the same set. O(1).
     void apply(Big& set);
     [[nodiscard]] std::uint64_t garbage_bytes() const override { return is_applied_ ? removed_bytes_ : 0; }
 
   private:
+    static constexpr std::uint64_t kRemovalNs = 80;
+
     void remove_from_table(std::size_t from, std::size_t to);
 
     const Big& set_;

@@ -20,15 +20,12 @@ Bytes encoding_name(const ValueRef& value) {
     return static_cast<Form>(value.form) == Form::packed ? "listpack" : "skiplist";
 }
 
-// Inside the coroutine, GCC 12 warns of an uninitialized listpack.
-[[gnu::noinline]] ValueRef big_value(Collector& members) { return std::move(members).finish(Limits{}).release(); }
-
 Steps clone_big(ZSetView from, OwnedValue& copy) {
     Collector members{from.size()};
     const auto add = [&members](Bytes text, double score) { members.add(text, score); };
     KEEL_AWAIT(each_in_steps(from, from.by_rank({0, from.size()}), add));
     KEEL_AWAIT(members.build(Limits{}));
-    copy.adopt(big_value(members));
+    copy.adopt(std::move(members).finish_big());
 }
 
 Steps clone_in_steps(const ValueRef& value, OwnedValue& copy) {

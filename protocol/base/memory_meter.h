@@ -23,6 +23,9 @@ class MemoryMeter {
         return result;
     }
 
+    // For memory that a part took from a pool, which the allocator does not see.
+    void add(std::int64_t bytes) { net_bytes_ += bytes; }
+
     // Allocated and not freed by the measured parts.
     [[nodiscard]] std::uint64_t bytes() const {
         return static_cast<std::uint64_t>(std::max<std::int64_t>(net_bytes_, 0));

@@ -19,13 +19,13 @@ class SlicePacer {
     SlicePacer(const Clock& clock, const std::int32_t& delay_us, std::int64_t min_slice_us = kMinSliceUs)
         : clock_(clock), delay_us_(delay_us), min_slice_us_(min_slice_us) {}
 
-    // Calls step() for one slice, or until it returns false. Returns its last result.
+    // Calls step() for one slice, or until it returns false. Returns its last result. `wanted_us` can lengthen the slice.
     template <typename F>
-    bool run(F&& step) {
+    bool run(F&& step, std::int64_t wanted_us = 0) {
         std::int64_t now_us = clock_.steady_us();
         if (has_more_ && now_us < next_us()) return true;
         const std::int64_t share_us = has_more_ ? (now_us - ended_us_) / 2 : 0;
-        const std::int64_t end_us = now_us + std::clamp(share_us, min_slice_us_, kMaxSliceUs);
+        const std::int64_t end_us = now_us + std::max(wanted_us, std::clamp(share_us, min_slice_us_, kMaxSliceUs));
         do {
             has_more_ = step();
             now_us = clock_.steady_us();

@@ -122,7 +122,7 @@ using Checks = Table<Authentication,  // first, so that an unauthenticated clien
                      MaxMemory, FailedPersistence, Subscription, LoadingData, ReplicationRole, StaleReplica, ScriptSlot,
                      ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds,
                      KeyLoading,          // after the refusals, so that a refused request reads nothing
-                     Precomputing,        // likewise, and after its keys are loaded
+                     Precomputing,        // likewise
                      ConsistencyLevels>;  // last, as it prepares the request to run
 
 }  // namespace keel::admission

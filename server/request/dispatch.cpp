@@ -50,6 +50,7 @@ void Dispatcher::resolve(Call& call, Command* command) const {
     call.command = command;
     call.is_simple = command != nullptr && command->is_simple_call(call.words.size());
     if (!call.is_simple) {
+        call.is_simple_if_short = command != nullptr && command->is_simple_if_short(call.words.size());
         if (command == nullptr) return;
         if (!command->subcommands().empty() && call.words.size() > 1) {
             // An unknown subcommand leaves the container, which cannot run: admission reports that.
@@ -331,6 +332,12 @@ bool Dispatcher::refuse_browser(Session& session, const Call& call) {
     set_session(cx_, session);
     server_.keyspace.due_keys = DueKeys::remove;
     return true;
+}
+
+// A command that could be precomputed stays in a simple run while its values are small.
+[[gnu::noinline]] bool Dispatcher::runs_as_simple(Session& session, const Call& call) {
+    return (&session == simple_session_ || begin_simple_run(session)) && !checks_each_request_ &&
+           session.precomputations == 0 && !server_.precomputations.may_be_long(call, session.db_index);
 }
 
 Ran Dispatcher::execute_simple(Session& session, Call& call) {

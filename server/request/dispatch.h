@@ -87,6 +87,7 @@ class Dispatcher final : public Executor {
     Ran execute(Session& session, Call& call) {
         if (call.is_simple && (&session == simple_session_ || begin_simple_run(session))) [[likely]]
             return execute_simple(session, call);
+        if (call.is_simple_if_short && runs_as_simple(session, call)) return execute_simple(session, call);
         return execute_checked(session, call);
     }
     // The calls that stay (Call::stays) go now: what transactions hold of them is copied.
@@ -111,6 +112,7 @@ class Dispatcher final : public Executor {
   private:
     Ran execute_checked(Session& session, Call& call);
     bool begin_simple_run(Session& session);
+    [[nodiscard]] bool runs_as_simple(Session& session, const Call& call);
     [[nodiscard]] bool allows_simple_run(const Session& session) const;
     Ran execute_simple(Session& session, Call& call);
     Ran execute_prefixed(Session& session, Call& call, bool is_busy);

@@ -2,8 +2,10 @@
 #include "server/request/precomputation_job.h"
 
 #include <algorithm>
+#include <unordered_set>
 #include <utility>
 
+#include "datatypes/encodings/used_memory.h"
 #include "server/metrics/cycle_clock.h"
 
 namespace keel {
@@ -25,14 +27,17 @@ PrecomputationJob::PrecomputationJob(Context& cx, const PrecomputationInputs& in
       words_(cx.args.words().begin(), cx.args.words().end()),
       protocol_(cx.reply().protocol()),
       computation_(std::move(computation)) {
-    for (const PrecomputationInputs::Input& input : inputs.all()) inputs_.emplace_back(*this, cx.db(), input);
+    std::unordered_set<Bytes> keys;  // unpinning takes time for each other pin on the value
+    for (const PrecomputationInputs::Input& input : inputs.all()) {
+        if (keys.insert(input.key).second) inputs_.emplace_back(*this, cx.db(), input);
+    }
 }
 
 PrecomputationJob::~PrecomputationJob() {
     if (computation_) static_cast<void>(release());
 }
 
-void PrecomputationJob::run_slice(SlicePacer& pacer) {
+void PrecomputationJob::run_slice(SlicePacer& pacer, std::int64_t slice_us) {
     const auto step = [this] {
         const std::uint64_t started = CycleClock::ticks();
         if (!std::exchange(has_started_, true)) steps_ = computation_->compute();
@@ -40,7 +45,9 @@ void PrecomputationJob::run_slice(SlicePacer& pacer) {
         ticks_ += CycleClock::ticks() - started;
         return has_more;
     };
-    if (!memory_.measure([&] { return pacer.run(step); })) state_ = State::done;
+    const std::int64_t idle_before = idle_balance_of_loop();
+    if (!memory_.measure([&] { return pacer.run(step, slice_us); })) state_ = State::done;
+    memory_.add(idle_before - idle_balance_of_loop());
     views_.retained_bytes -= std::exchange(held_bytes_, memory_.bytes());
     views_.retained_bytes += held_bytes_;
 }

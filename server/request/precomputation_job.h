@@ -33,7 +33,7 @@ class PrecomputationJob {
     PrecomputationJob& operator=(const PrecomputationJob&) = delete;
 
     [[nodiscard]] State state() const { return state_; }
-    void run_slice(SlicePacer& pacer);
+    void run_slice(SlicePacer& pacer, std::int64_t slice_us);
     // Whether it is for this request, and `find` returns the values that it reads.
     [[nodiscard]] bool is_for(const Context& cx, KeyReader find) const;
     // Ends the job. The result is freed in the background when its last owner drops it.

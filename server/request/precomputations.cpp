@@ -14,6 +14,10 @@ namespace {
 
 // Longer than the slices of a reply, because writers of the inputs wait for the whole job.
 constexpr std::int64_t kJobSliceUs = 250;
+constexpr std::int64_t kMaxClientSliceUs = 10'000;
+// The stream has to keep up with a primary that may have nothing else to do.
+constexpr std::int64_t kStreamShare = 4;
+constexpr std::int64_t kMaxStreamSliceUs = 20'000;
 // A readmitted request normally comes in the next iteration. If it is refused, it never does.
 constexpr int kMaxIdleIterations = 16;
 // For a request that has to wait for something else.
@@ -68,10 +72,12 @@ bool Precomputations::has_job_for(const Slot& slot, const Session& session, cons
            slot.job->is_for(cx, [&](const Key& key) { return inputs.read(key); });
 }
 
-std::unique_ptr<Precomputation> Precomputations::plan(Session& session, Context& cx, PrecomputationInputs& inputs) {
+std::unique_ptr<Precomputation> Precomputations::plan(Session& session, Context& cx, PrecomputationInputs& inputs,
+                                                      std::uint64_t min_ns) {
     auto computation = session.precomputations < kMaxAttempts ? cx.command->spec().precompute(cx, inputs) : nullptr;
-    if (!computation) session.precomputations = 0;
-    return computation;
+    if (computation && computation->estimated_ns() >= std::max(min_ns, kMinPrecomputedNs)) return computation;
+    session.precomputations = 0;
+    return nullptr;
 }
 
 void Precomputations::start(Slot& slot, Session& session, Context& cx, const PrecomputationInputs& inputs,
@@ -96,7 +102,11 @@ Result<Ran> Precomputations::admit(Session& session, const Call& call) {
     const bool has_turn = is_known && !client_.job;
     if (is_known) clear(client_);
     PrecomputationInputs inputs{cx};
-    auto computation = plan(session, cx, inputs);
+    // A command that is short beside the other work of an iteration is not worth a place in the queue.
+    const bool is_behind_job = client_.is_running();
+    const auto min_ns =
+        static_cast<std::uint64_t>(is_behind_job ? 1000 * std::min(2 * load_us(), kMaxClientSliceUs) : 0);
+    auto computation = plan(session, cx, inputs, min_ns);
     if (!computation) return Ran::done;
     SliceLane& lane = server_.sliced_replies.use_value_lane();
     if (has_turn || lane.is_free()) {
@@ -127,7 +137,7 @@ bool Precomputations::must_stream_wait(Session& primary, const Call& call, int d
     if (has_job_for(stream_, primary, cx)) return stream_.is_running();
     clear(stream_);
     PrecomputationInputs inputs{cx};
-    auto computation = plan(primary, cx, inputs);
+    auto computation = plan(primary, cx, inputs, 0);
     if (!computation) return false;
     start(stream_, primary, cx, inputs, std::move(computation));
     static_cast<void>(stream_.job->stop_delaying_writers());
@@ -163,12 +173,17 @@ void Precomputations::run_slices() {
             clear(client_);
         }
     }
-    if (client_.session != nullptr) advance(client_);
-    if (stream_.session != nullptr) advance(stream_);
+    if (slices_ended_us_ != kNeverUs) gaps_us_ = {gaps_us_[1], server_.clock.steady_us() - slices_ended_us_};
+    if (client_.session != nullptr) advance(client_, std::min(load_us(), kMaxClientSliceUs));
+    if (stream_.session != nullptr) advance(stream_, std::min(kStreamShare * load_us(), kMaxStreamSliceUs));
+    const bool is_delayed = server_.settings.debug.slice_delay_us != 0;
+    if (is_delayed) gaps_us_ = {};
+    slices_ended_us_ =
+        next_slice_us() <= server_.clock.steady_us() && !is_delayed ? server_.clock.steady_us() : kNeverUs;
 }
 
-void Precomputations::advance(Slot& slot) {
-    if (slot.is_running()) slot.job->run_slice(slot.pacer);
+void Precomputations::advance(Slot& slot, std::int64_t slice_us) {
+    if (slot.is_running()) slot.job->run_slice(slot.pacer, slice_us);
     if (slot.is_running()) return;
     resume_request(slot);
     if (slot.job && slot.job->state() == PrecomputationJob::State::spoiled) return clear(slot);
@@ -203,6 +218,7 @@ void Precomputations::clear(Slot& slot) {
     slot.session = nullptr;
     slot.idle_iterations = 0;
     slot.expires_us = kNeverUs;
+    if (client_.session == nullptr && stream_.session == nullptr) slices_ended_us_ = kNeverUs;
 }
 
 std::int64_t Precomputations::next_slice_us() const {

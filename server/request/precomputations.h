@@ -7,6 +7,9 @@
 // A client's job shares a lane with the sliced replies, and writers of its inputs wait. The replication stream has a job of
 // its own, which waits for no lane and delays no writer.
 //
+// At once, a command would get all its time in one event-loop iteration, however busy the server is. So under load a slice
+// grows with the time that other work takes in an iteration. Otherwise a replica with many readers would fall behind.
+//
 // Invariants:
 //   1. The request has not started before its handler runs, and that runs once. So it is atomic, and passes every check at
 //      the moment at which it takes effect.
@@ -14,6 +17,8 @@
 //   3. A request is computed at most kMaxAttempts times. Then it runs at once.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <memory>
 
@@ -79,12 +84,15 @@ class Precomputations final : public PrecomputedResults {
 
     [[nodiscard]] Context context_for(Session& session, const Call& call, int db) const;
     [[nodiscard]] static bool has_job_for(const Slot& slot, const Session& session, const Context& cx);
-    [[nodiscard]] std::unique_ptr<Precomputation> plan(Session& session, Context& cx, PrecomputationInputs& inputs);
+    [[nodiscard]] static std::unique_ptr<Precomputation> plan(Session& session, Context& cx,
+                                                              PrecomputationInputs& inputs, std::uint64_t min_ns);
     void start(Slot& slot, Session& session, Context& cx, const PrecomputationInputs& inputs,
                std::unique_ptr<Precomputation> computation);
     void invite(std::uint64_t session_id);
     void run_slices();
-    void advance(Slot& slot);
+    // The time of other work in an iteration. A single slow one does not count.
+    [[nodiscard]] std::int64_t load_us() const { return std::min(gaps_us_[0], gaps_us_[1]); }
+    void advance(Slot& slot, std::int64_t slice_us);
     void resume_request(Slot& slot);
     void release_lane(Slot& slot);
     void clear(Slot& slot);
@@ -94,6 +102,8 @@ class Precomputations final : public PrecomputedResults {
     Slot client_;
     Slot stream_;
     KeyList keys_;
+    std::array<std::int64_t, 2> gaps_us_{};    // between the latest slices
+    std::int64_t slices_ended_us_ = kNeverUs;  // kNeverUs: the event loop may have slept since
 };
 
 }  // namespace keel

@@ -21,6 +21,7 @@ struct Call {
     std::uint64_t first_key_hash = 0;
     std::uint32_t first_key_at = 0;  // word of the first key, 0 for none
     bool is_simple = false;          // Command::is_simple_call()
+    bool is_simple_if_short = false;
     // From the prefetch of the first key, for ExpectedEntry, which knows whether the entry is still valid.
     Entry* entry = nullptr;
     std::uint64_t entry_version = 0;

@@ -19,7 +19,8 @@ from slicing import HOLD_US, at_once, set_delay, stat
 
 pytestmark = keel_only
 
-SIZE = 5000
+SIZE = 13_000
+UNITED = SIZE * 3 // 2  # members of sa and sb
 FILL = """
 local size = tonumber(ARGV[1])
 for i = 1, size do
@@ -29,7 +30,7 @@ for i = 1, size do
   redis.call('zadd', KEYS[4], 0, 'm' .. 3 * i, 0, 'p' .. i, 0, 'q' .. i)
 end"""
 FILL_OTHERS = """
-local pad = string.rep('x', 120)
+local pad = string.rep('x', 90)
 for i = 1, tonumber(ARGV[1]) do
   redis.call('rpush', 'numbers', i * 7919 % 1009 + 0.25, i)
   redis.call('rpush', 'list', i .. pad)
@@ -40,7 +41,7 @@ redis.call('hexpireat', 'hash', 4000000000, 'fields', 1, 'f7')
 redis.call('xgroup', 'create', 'stream', 'group', 0)
 redis.call('sadd', 'few', 'm1', 'm2', 'other')
 redis.call('sadd', 'integers', 1, 2, 3)"""
-DOCUMENT = json.dumps({"rows": [{"id": i, "text": "x" * 60} for i in range(SIZE)], "last": 1})
+DOCUMENT = json.dumps({"rows": [{"id": i, "text": "x" * 10} for i in range(SIZE)], "last": 1})
 
 COMMANDS = [
     "ZUNIONSTORE out 3 za zb sa WEIGHTS 2 3 0.5", "ZUNIONSTORE za 3 za few none AGGREGATE MAX", "ZINTERSTORE out 2 za zb AGGREGATE COUNT",
@@ -49,7 +50,7 @@ COMMANDS = [
     "SUNIONSTORE out sa sb", "SUNIONSTORE sa sa few integers none sb", "SINTERSTORE out sa sb", "SDIFFSTORE out sa sb",
     "SDIFFSTORE out sa few integers", "SUNION sa sb few", "SINTER sa sb", "SDIFF sa sb", "SINTERCARD 2 sa sb", "SUNIONCARD 2 sa sb",
     "SDIFFCARD 2 sa sb",
-    "ZREMRANGEBYRANK za 100 -100", "ZREMRANGEBYRANK za 0 9000", "ZREMRANGEBYSCORE za 20 +inf", "ZREMRANGEBYLEX zb [m5 (q3",
+    "ZREMRANGEBYRANK za 100 -100", "ZREMRANGEBYRANK za 0 20000", "ZREMRANGEBYSCORE za 20 +inf", "ZREMRANGEBYLEX zb [m5 (q5",
     "COPY za out REPLACE", "COPY sa out DB 1", "COPY hash out REPLACE", "COPY list out REPLACE", "COPY stream out REPLACE",
     "SORT numbers", "SORT numbers DESC LIMIT 700 3000 STORE out", "SORT sa ALPHA STORE sa", "SORT_RO za ALPHA LIMIT 5 10", "SORT sa",
     "DUMP za", "DUMP hash", "DUMP list", "DUMP stream", "DUMP json", "JSON.GET json", "JSON.GET json INDENT __ NEWLINE ~ $.rows[*]"]
@@ -166,7 +167,7 @@ def test_concurrent_clients_a_replica_and_the_aof_equal_the_atomic_form(start):
         rng = random.Random(61)
         rng.shuffle(commands)
         writes = [rng.choice(list(WRITES.values())).format(n=n) for n in range(300)]
-        shares = [commands[0::2], commands[1::2] + ["ZREMRANGEBYRANK zb 10 9000"], writes[0::2], writes[1::2]]
+        shares = [commands[0::2], commands[1::2] + ["ZREMRANGEBYRANK zb 10 20000"], writes[0::2], writes[1::2]]
         with concurrent.futures.ThreadPoolExecutor(len(shares)) as pool:
             model.check({words: replies for share in pool.map(run, shares) for words, replies in share.items()})
         expected = model.client("DEBUG", "DIGEST")
@@ -200,7 +201,7 @@ def test_requests_and_sliced_replies_take_turns(server, c):
     assert stat(c, "total_sliced_commands") == len(commands)
 
 
-@pytest.mark.parametrize("change, expected", [("FLUSHALL", 0), ("SWAPDB 0 1", 0), ("SET late 1", "WRONGTYPE"), ("SADD late x", 7501)])
+@pytest.mark.parametrize("change, expected", [("FLUSHALL", 0), ("SWAPDB 0 1", 0), ("SET late 1", "WRONGTYPE"), ("SADD late x", UNITED + 1)])
 def test_a_result_is_not_used_after_its_inputs_were_replaced(server, c, change, expected):
     with waiting(server, c, "SUNIONSTORE out sa sb late") as client:
         c(*change.split())
@@ -225,7 +226,7 @@ def test_a_request_whose_inputs_keep_changing_runs_at_once_in_the_end(server, c)
         for attempt in range(3):
             server.wait_until_idle()
             assert c.pipeline([["EXISTS", "out"], ["EVAL", UNDECLARED, 0, "SADD", "sa", attempt]]) == [0, 1]
-        assert client.read() == 7503
+        assert client.read() == UNITED + 3
 
 
 @pytest.mark.parametrize("change, code", [("ACL SETUSER default -sunionstore", "NOPERM"), ("CONFIG SET maxmemory 1", "OOM")])
@@ -238,12 +239,36 @@ def test_a_refusal_at_the_commit_stores_nothing_and_releases_the_inputs(server, 
     wait_for(lambda: stat(c, "mem_not_counted_for_evict") == 0, 30)
 
 
+@pytest.mark.parametrize("has_unread_reply", [False, True])
+@pytest.mark.parametrize("threads", [1, 2])
+def test_a_pipeline_runs_to_its_end_if_the_client_closes_without_reading(start, threads, has_unread_reply):
+    server = start({"io-threads": threads, "slice-delay": 1})
+    with server.client() as c:
+        fill_sets(c)
+        with server.client() as client:
+            if has_unread_reply:
+                client.send("INCR", "pings")
+                wait_for(lambda: c("EXISTS", "pings"), 30)
+            client.send_raw(b"SET first 1\r\n" + b"SUNIONSTORE out sa sb\r\n" * 3 + b"SET last 1\r\n")
+        wait_for(lambda: c("EXISTS", "last") and stat(c, "connected_clients") == 1, 30)
+
+
+def test_a_job_that_reuses_freed_memory_evicts_nothing(start):
+    with start({"slice-delay": 1, "maxmemory-policy": "allkeys-lru"}).client() as c:
+        c("EVAL", "for i = 1, 100000 do redis.call('sadd', 's' .. i % 5, 'm' .. i) redis.call('sadd', 'holes', 'm' .. i) end", 0)
+        assert c("DEL", "holes") == 1
+        wait_for(lambda: stat(c, "lazyfree_pending_objects") == 0, 30)
+        assert c("CONFIG", "SET", "maxmemory", stat(c, "used_memory") + 400_000) == "OK"
+        assert c("SUNIONCARD", 5, "s0", "s1", "s2", "s3", "s4") == 100_000
+        assert (stat(c, "total_sliced_commands"), c("DBSIZE")) == (1, 5)
+
+
 def test_a_pause_delays_the_commit(server, c):
     with waiting(server, c, "SUNIONSTORE out sa sb") as client:
         assert c("CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
         set_delay(c, 0)
-        assert c.pipeline([["SUNIONCARD", 2, "sa", "sb"], ["EXISTS", "out"], ["CLIENT", "UNPAUSE"]]) == [7500, 0, "OK"]
-        assert client.read() == 7500
+        assert c.pipeline([["SUNIONCARD", 2, "sa", "sb"], ["EXISTS", "out"], ["CLIENT", "UNPAUSE"]]) == [UNITED, 0, "OK"]
+        assert client.read() == UNITED
 
 
 def test_observers_and_statistics_see_one_command(server, c):
@@ -274,7 +299,7 @@ def test_a_skipped_reply_and_resp3(server, c):
 
 
 def test_scripts_transactions_and_short_commands_run_at_once(c):
-    assert c("EVAL", "return redis.call('SUNIONSTORE', 'out', 'sa', 'sb')", 0) == at_once(c, "SUNIONCARD", 2, "sa", "sb") == 7500
+    assert c("EVAL", "return redis.call('SUNIONSTORE', 'out', 'sa', 'sb')", 0) == at_once(c, "SUNIONCARD", 2, "sa", "sb") == UNITED
     short = ["SINTERCARD 2 sa sb LIMIT 5", "ZREMRANGEBYRANK za 0 99", "COPY sa out", "SINTERSTORE out sa none", "ZREMRANGEBYRANK zb 0 -1"]
     assert c.pipeline(command.split() for command in short) == [5, 100, 0, 0, 3 * SIZE]
     assert (c("EXISTS", "zb"), stat(c, "total_sliced_commands")) == (0, 0)
@@ -287,8 +312,8 @@ def test_voters_acknowledge_while_they_compute(start):
         together(leader, *replicas)
         for replica in replicas:
             assert call(replica, "CONFIG", "SET", "slice-delay", HOLD_US) == "OK"
-        writes = ["ZUNIONSTORE out 2 za zb", "ZREMRANGEBYRANK out 0 9999", "ZADD za 1 new", "SET key 1"]
-        assert [c("CONSISTENCY", "QUORUM", *write.split()) for write in writes] == [6 * SIZE - SIZE // 3, 10000, 1, "OK"]
+        writes = ["ZUNIONSTORE out 2 za zb", "ZREMRANGEBYRANK out 0 19999", "ZADD za 1 new", "SET key 1"]
+        assert [c("CONSISTENCY", "QUORUM", *write.split()) for write in writes] == [6 * SIZE - SIZE // 3, 20000, 1, "OK"]
         for replica in replicas:
             assert (call(replica, "EXISTS", "out"), call(replica, "CONFIG", "SET", "slice-delay", 0)) == (0, "OK")
         assert c("WAIT", 2, 0) == 2
@@ -302,7 +327,7 @@ def test_a_replica_serves_reads_while_it_computes_and_is_promoted_with_the_resul
     with source.client() as p, replica.client() as r:
         fill_sets(p)
         together(source, replica)
-        assert p.pipeline([["SADD", "sa", "new"], ["SUNIONSTORE", "out", "sa", "sb"], ["DEL", "sb"]]) == [1, 7501, 1]
+        assert p.pipeline([["SADD", "sa", "new"], ["SUNIONSTORE", "out", "sa", "sb"], ["DEL", "sb"]]) == [1, UNITED + 1, 1]
         wait_for(lambda: stat(r, "total_sliced_commands") == 1, 30)
         assert r.pipeline([["SCARD", "sa"], ["SCARD", "out"], ["REPLICAOF", "NO", "ONE"]]) == [SIZE + 1, 0, "OK"]
         assert r("DEBUG", "DIGEST") == p("DEBUG", "DIGEST")
@@ -314,7 +339,7 @@ def test_in_a_cluster_with_io_threads_and_a_forkless_snapshot(start):
         fill_sets(c, "{a}")
         assert c("SUNIONSTORE", "{b}out", "{a}sa", "{a}sb").code == "CROSSSLOT"
         replies = c.pipeline([["BGSAVE"], ["ZREMRANGEBYRANK", "{a}za", 1, -1], ["SUNIONSTORE", "{a}out", "{a}sa", "{a}sb"]])
-        assert (replies[1:], stat(c, "total_sliced_commands"), stat(c, "total_forced_reads")) == ([3 * SIZE - 1, 7500], 2, 0)
+        assert (replies[1:], stat(c, "total_sliced_commands"), stat(c, "total_forced_reads")) == ([3 * SIZE - 1, UNITED], 2, 0)
 
 
 def test_a_namespace_is_charged_for_the_results(start):

@@ -200,9 +200,9 @@ def read_view(start, cleanup):
 def precomputation(start, cleanup):
     server = start({"slice-delay": slicing.HOLD_US})
     with server.client() as client:
-        slicing.fill(client, "set", "set")
+        client("SADD", "set", *("member:%d" % i for i in range(20_000)))
     return Wait(server, lambda ms: ["COPY", "set", "copy"], release=lambda: run(server, "CONFIG", "SET", "slice-delay", 0), reply=1,
-                has_run=lambda: run(server, "EXISTS", "copy") == 1)
+                has_run=lambda: run(server, "EXISTS", "copy") == 1, reply_in_multi=1)
 
 
 def session_read(start, cleanup):
@@ -460,7 +460,7 @@ def test_a_role_change_stops_a_migration_whose_client_has_left(wait):
 
 # ---- MULTI
 
-@reasons("MULTI", keys, acknowledgements, migration, sliced_reply, slot_order, state_file)
+@reasons("MULTI", keys, acknowledgements, migration, sliced_reply, precomputation, slot_order, state_file)
 def test_no_client_is_suspended_inside_multi(wait):
     timeout_ms = 200 if wait.command(0)[0] == "MIGRATE" else LONG_MS  # MIGRATE runs to its end, as in Redis
     with wait.server.client() as client:

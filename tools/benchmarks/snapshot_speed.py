@@ -195,7 +195,7 @@ def measure_data_set(measurements: Measurements, data_set: str, only: List[str])
         fill_inputs(measurements.server, size, has_json=measurements.is_keel)
         for command in LONG_COMMANDS:
             if measurements.is_keel or not command.startswith("JSON"):
-                measurements.add_long_command(command.format(quarter=size // 4, few=size // 64 + 500))
+                measurements.add_long_command(command.format(quarter=size // 4, few=size // 32))
     elif data_set == "medium":
         if "keys" in only:
             measurements.add_command(10, "KEYS", "*:12?")
