@@ -60,7 +60,15 @@ COMMANDS: Dict[str, Callable[[int], Request]] = {
     "JSON.GET": lambda i: ("JSON.GET", "document") if i else ("JSON.SET", "document", "$", DOCUMENT),
     "TDIGEST.ADD": lambda i: (("TDIGEST.ADD", "digest", i * 7919 % 100_003) if i > 1 else
                               ("TDIGEST.ADD", "digest", *range(0, 100_000, 5)) if i else ("TDIGEST.CREATE", "digest", "COMPRESSION", 1000)),
+    "ZREMRANGEBYSCORE": lambda i: ("ZADD", "window", i, i) if i % 2 == 0 else ("ZREMRANGEBYSCORE", "window", 0, i - 40),
+    "TS.ADD": lambda i: ("TS.ADD", "series", 1000 * i + 1000, i * 7 % 1009 / 4),
 }
+# Requests that are counted a few times, after those above have written their data.
+LONG_COMMANDS: Dict[str, Request] = {
+    "TS.RANGE avg": ("TS.RANGE", "series", "-", "+", "AGGREGATION", "avg", 3_600_000),
+    "ZUNIONSTORE": ("ZUNIONSTORE", "union", 2, "large", "zset"),  # computed in slices
+}
+LARGE_VALUE_BYTES = 1_000_000
 
 
 def as_options(settings: Dict[str, object]) -> List[object]:
@@ -133,7 +141,26 @@ def measure(binary: str) -> Dict[str, int]:
             server.count()
             server.run([request(i) for i in range(WARM_UP, WARM_UP + COUNTED)])
             out[name] = round(server.count() / COUNTED)
-    return out
+        server.run([("ZADD", "large", *(word for i in range(10_000) for word in (i * 7919 % 10_007, "member:%d" % i)))])
+        for name, words in LONG_COMMANDS.items():
+            out[name] = count_each(server, words)
+    return {**out, "SET 1 MB": measure_large_write(binary)}
+
+
+def count_each(server: CountedServer, request: Request, times: int = 8) -> int:
+    server.run([request])
+    server.count()
+    for _ in range(times):
+        server.run([request])
+    return round(server.count() / times)
+
+
+def measure_large_write(binary: str) -> int:
+    """With an AOF, so that a copy of the value for it would show."""
+    with ExitStack() as stack:
+        server = CountedServer(stack, binary, {"appendonly": "yes", "appendfsync": "no"})
+        server.run([("DEBUG", "PAUSE-CRON", 1)])
+        return count_each(server, ("SET", "key", "x" * LARGE_VALUE_BYTES, "EX", 1000))
 
 
 def wait_for_replicas(server: CountedServer, voters: int) -> None:
@@ -220,7 +247,7 @@ def main(arguments: List[str]) -> int:
     dearer = []
     for name, count in now.items():
         change = count / before[name] - 1 if name in before else 0.0
-        print("%-12s %7d instructions a request, %+5.1f %%" % (name, count, 100 * change))
+        print("%-16s %8d instructions a request, %+5.1f %%" % (name, count, 100 * change))
         if change > MARGIN:
             dearer.append(name)
     alone, voting = measure_replicated(options.server, 0), measure_replicated(options.server, 3)
