@@ -160,7 +160,8 @@ def measure_large_write(binary: str) -> int:
     with ExitStack() as stack:
         server = CountedServer(stack, binary, {"appendonly": "yes", "appendfsync": "no"})
         server.run([("DEBUG", "PAUSE-CRON", 1)])
-        return count_each(server, ("SET", "key", "x" * LARGE_VALUE_BYTES, "EX", 1000))
+        count = count_each(server, ("SET", "key", "x" * LARGE_VALUE_BYTES, "EX", 1000))
+    return count
 
 
 def wait_for_replicas(server: CountedServer, voters: int) -> None:

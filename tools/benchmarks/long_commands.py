@@ -39,7 +39,7 @@ def fill_inputs(server: Server, elements: int, has_json: bool) -> None:
 
 def run_and_discard(server: Server, command: list[str]) -> None:
     with server.connect() as connection, connection.makefile("rb") as replies:
-        connection.sendall(encode(command) + encode(("ECHO", "end of reply")))
+        connection.sendall(encode(tuple(command)) + encode(("ECHO", "end of reply")))
         if replies.peek(1).startswith(b"-"):
             raise SystemExit("%s returned %r" % (command[0], replies.readline()))
         discard_until(replies.read1, b"end of reply\r\n")
