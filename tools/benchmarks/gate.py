@@ -64,9 +64,14 @@ COMMANDS: Dict[str, Callable[[int], Request]] = {
     "TS.ADD": lambda i: ("TS.ADD", "series", 1000 * i + 1000, i * 7 % 1009 / 4),
 }
 # Requests that are counted a few times, after those above have written their data.
-LONG_COMMANDS: Dict[str, Request] = {
-    "TS.RANGE avg": ("TS.RANGE", "series", "-", "+", "AGGREGATION", "avg", 3_600_000),
-    "ZUNIONSTORE": ("ZUNIONSTORE", "union", 2, "large", "zset"),  # computed in slices
+LONG_COMMANDS: Dict[str, List[Request]] = {
+    "TS.RANGE avg": [("TS.RANGE", "series", "-", "+", "AGGREGATION", "avg", 3_600_000)],
+    "ZUNIONSTORE": [("ZUNIONSTORE", "union", 2, "large", "zset")],  # this and the following ones run in slices
+    "SUNIONSTORE": [("SUNIONSTORE", "union", "members", "set:0")],
+    "SORT": [("SORT", "members", "ALPHA", "LIMIT", 0, 10)],
+    "COPY, ZREMRANGE": [("COPY", "ranked", "copy", "REPLACE"), ("ZREMRANGEBYRANK", "copy", 10, -10)],
+    "DUMP": [("DUMP", "large")],
+    "JSON.GET 500 kB": [("JSON.GET", "rows")],
 }
 LARGE_VALUE_BYTES = 1_000_000
 
@@ -142,16 +147,18 @@ def measure(binary: str) -> Dict[str, int]:
             server.run([request(i) for i in range(WARM_UP, WARM_UP + COUNTED)])
             out[name] = round(server.count() / COUNTED)
         server.run([("ZADD", "large", *(word for i in range(10_000) for word in (i * 7919 % 10_007, "member:%d" % i)))])
-        for name, words in LONG_COMMANDS.items():
-            out[name] = count_each(server, words)
+        server.run([("SADD", "members", *("member:%d" % i for i in range(15_000))), ("ZUNIONSTORE", "ranked", 1, "members"),
+                    ("JSON.SET", "rows", "$", "[%s]" % ",".join([DOCUMENT] * 5000))])
+        for name, requests in LONG_COMMANDS.items():
+            out[name] = count_each(server, requests)
     return {**out, "SET 1 MB": measure_large_write(binary)}
 
 
-def count_each(server: CountedServer, request: Request, times: int = 8) -> int:
-    server.run([request])
+def count_each(server: CountedServer, requests: List[Request], times: int = 8) -> int:
+    server.run(requests)
     server.count()
     for _ in range(times):
-        server.run([request])
+        server.run(requests)
     return round(server.count() / times)
 
 
@@ -160,7 +167,7 @@ def measure_large_write(binary: str) -> int:
     with ExitStack() as stack:
         server = CountedServer(stack, binary, {"appendonly": "yes", "appendfsync": "no"})
         server.run([("DEBUG", "PAUSE-CRON", 1)])
-        count = count_each(server, ("SET", "key", "x" * LARGE_VALUE_BYTES, "EX", 1000))
+        count = count_each(server, [("SET", "key", "x" * LARGE_VALUE_BYTES, "EX", 1000)])
     return count
 
 
