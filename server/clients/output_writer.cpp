@@ -2,6 +2,7 @@
 #include "server/clients/output_writer.h"
 
 #include <sys/epoll.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -92,6 +93,7 @@ void OutputWriter::write(Connection& connection) {
             if (errno == EINTR) continue;
             if (errno == EAGAIN) break;
             if (!connection.has_postponed_requests()) return deps_.sessions.close(session);
+            ::shutdown(connection.fd, SHUT_WR);  // no later reply may follow the gap
             const std::size_t dropped = std::min(share, session.output.bytes());
             session.output.consume(dropped);
             session.bytes_out += dropped;

@@ -23,6 +23,22 @@ constexpr int kMaxIdleIterations = 16;
 // For a request that has to wait for something else.
 constexpr std::int64_t kResultKeptUs = 1'000'000;
 
+// A plan assumes short elements. Long ones take time by their bytes.
+std::uint64_t estimated_ns(const Precomputation& computation, const PrecomputationInputs& inputs) {
+    constexpr std::uint64_t kShortElementBytes = 128;
+    constexpr std::uint64_t kMaxByteNs = 2;
+    std::uint64_t bytes = 0;
+    std::uint64_t elements = 0;
+    for (const PrecomputationInputs::Input& input : inputs.all()) {
+        if (input.entry == nullptr || type_ops(input.entry->type()).count == nullptr) continue;
+        bytes += estimated_bytes(input.entry->value());
+        elements += type_ops(input.entry->type()).count(input.entry->value());
+    }
+    const std::uint64_t planned_ns = computation.estimated_ns();
+    const std::uint64_t factor = bytes / std::max<std::uint64_t>(elements, 1) / kShortElementBytes;
+    return std::max(planned_ns, std::min(planned_ns * factor, kMaxByteNs * bytes));
+}
+
 }  // namespace
 
 Precomputations::Slot::Slot(const Server& server)
@@ -75,7 +91,7 @@ bool Precomputations::has_job_for(const Slot& slot, const Session& session, cons
 std::unique_ptr<Precomputation> Precomputations::plan(Session& session, Context& cx, PrecomputationInputs& inputs,
                                                       std::uint64_t min_ns) {
     auto computation = session.precomputations < kMaxAttempts ? cx.command->spec().precompute(cx, inputs) : nullptr;
-    if (computation && computation->estimated_ns() >= std::max(min_ns, kMinPrecomputedNs)) return computation;
+    if (computation && estimated_ns(*computation, inputs) >= std::max(min_ns, kMinPrecomputedNs)) return computation;
     session.precomputations = 0;
     return nullptr;
 }
@@ -173,11 +189,11 @@ void Precomputations::run_slices() {
             clear(client_);
         }
     }
-    if (slices_ended_us_ != kNeverUs) gaps_us_ = {gaps_us_[1], server_.clock.steady_us() - slices_ended_us_};
+    const bool is_first = slices_ended_us_ == kNeverUs;
+    gaps_us_ = {is_first ? 0 : gaps_us_[1], is_first ? 0 : server_.clock.steady_us() - slices_ended_us_};
     if (client_.session != nullptr) advance(client_, std::min(load_us(), kMaxClientSliceUs));
     if (stream_.session != nullptr) advance(stream_, std::min(kStreamShare * load_us(), kMaxStreamSliceUs));
     const bool is_delayed = server_.settings.debug.slice_delay_us != 0;
-    if (is_delayed) gaps_us_ = {};
     slices_ended_us_ =
         next_slice_us() <= server_.clock.steady_us() && !is_delayed ? server_.clock.steady_us() : kNeverUs;
 }

@@ -240,8 +240,8 @@ def test_a_refusal_at_the_commit_stores_nothing_and_releases_the_inputs(server, 
 
 
 @pytest.mark.parametrize("has_unread_reply", [False, True])
-@pytest.mark.parametrize("threads", [1, 2])
-def test_a_pipeline_runs_to_its_end_if_the_client_closes_without_reading(start, threads, has_unread_reply):
+@pytest.mark.parametrize("threads, request_line", [(1, b"SUNIONSTORE out sa sb"), (2, b"SUNIONSTORE out sa sb"), (1, b"DUMP za")])
+def test_a_pipeline_runs_to_its_end_if_the_client_closes_without_reading(start, threads, request_line, has_unread_reply):
     server = start({"io-threads": threads, "slice-delay": 1})
     with server.client() as c:
         fill_sets(c)
@@ -249,8 +249,15 @@ def test_a_pipeline_runs_to_its_end_if_the_client_closes_without_reading(start, 
             if has_unread_reply:
                 client.send("INCR", "pings")
                 wait_for(lambda: c("EXISTS", "pings"), 30)
-            client.send_raw(b"SET first 1\r\n" + b"SUNIONSTORE out sa sb\r\n" * 3 + b"SET last 1\r\n")
+            client.send_raw(b"SET first 1\r\n" + (request_line + b"\r\n") * 3 + b"SET last 1\r\n")
         wait_for(lambda: c("EXISTS", "last") and stat(c, "connected_clients") == 1, 30)
+
+
+def test_few_long_members_are_computed_in_slices(start):
+    with start({"slice-delay": 1}).client() as c:
+        assert c("SADD", "set", *(b"%020000d" % i for i in range(200))) == 200
+        commands = ["SUNIONSTORE out set none", "ZUNIONSTORE out 1 set", "SORT set ALPHA STORE out"]
+        assert (c.pipeline(command.split() for command in commands), stat(c, "total_sliced_commands")) == ([200] * 3, 3)
 
 
 def test_a_job_that_reuses_freed_memory_evicts_nothing(start):
