@@ -17,6 +17,7 @@ import os
 import platform
 import re
 import shutil
+import statistics
 import subprocess
 import tempfile
 from contextlib import ExitStack
@@ -154,12 +155,13 @@ def measure(binary: str) -> Dict[str, int]:
     return {**out, "SET 1 MB": measure_large_write(binary)}
 
 
-def count_each(server: CountedServer, requests: List[Request], times: int = 8) -> int:
-    server.run(requests)
-    server.count()
-    for _ in range(times):
+def count_each(server: CountedServer, requests: List[Request], times: int = 7) -> int:
+    """The median, because the number of slices and the progress of background freeing depend on the machine's load."""
+    counts = []
+    for _ in range(1 + times):
         server.run(requests)
-    return round(server.count() / times)
+        counts.append(server.count())
+    return statistics.median_low(counts[1:])
 
 
 def measure_large_write(binary: str) -> int:
