@@ -84,7 +84,7 @@ Steps Collector::index() {
 Steps Collector::build_big() {
     if (table_.empty()) KEEL_AWAIT(index());  // before sorting, while their order is that of memory
     KEEL_AWAIT(sort());
-    KEEL_AWAIT(order_.build_in_steps(members_));
+    KEEL_AWAIT(SkipList::Loader::build(order_, members_));
 }
 
 Steps Collector::build(Limits limits) { return is_small(limits) || !order_.empty() ? Steps{} : build_big(); }

@@ -28,7 +28,7 @@ Steps RangeRemoval::compute() {
     for (std::uint64_t cursor = 0; (cursor = table_.copy_part(set_.table, cursor)) != 0;) co_await kEndOfStep;
     KEEL_AWAIT(for_parts(ranks_.count, kRemovedPerStep,
                          [this](std::size_t from, std::size_t to) { remove_from_table(from, to); }));
-    KEEL_AWAIT(order_.copy_without(set_.order, ranks_.from, ranks_.count));
+    KEEL_AWAIT(SkipList::Loader::copy_without(order_, set_.order, ranks_.from, ranks_.count));
 }
 
 // The positions count from the start of the range.

@@ -574,9 +574,9 @@ void SkipList::shrink_root() noexcept {
 
 // next() returns the score and the member of each entry in turn.
 template <typename Next>
-Steps SkipList::fill(std::size_t count, Next next) {
+Steps SkipList::Loader::fill(SkipList& list, std::size_t count, Next next) {
     constexpr std::size_t kLeavesPerStep = 16;
-    KEEL_CHECK(empty());
+    KEEL_CHECK(list.empty());
     if (count == 0) co_return;
     // Evenly: no leaf is left with a few.
     std::vector<Child> level;
@@ -584,21 +584,21 @@ Steps SkipList::fill(std::size_t count, Next next) {
     level.reserve(leaves);
     const auto fill_leaves = [&](std::size_t from, std::size_t to) {
         for (std::size_t i = from, done = count * from / leaves; i < to; ++i) {
-            Leaf* leaf = new_leaf(last_);
+            Leaf* leaf = list.new_leaf(list.last_);
             for (const std::size_t until = count * (i + 1) / leaves; done < until; ++done) {
                 const auto [score, member] = next();
                 put(*leaf, static_cast<unsigned>(leaf->count++), score, member);
             }
-            level.push_back(child_of(leaf));
+            level.push_back(list.child_of(leaf));
         }
     };
     KEEL_AWAIT(for_parts(leaves, kLeavesPerStep, fill_leaves));
-    size_ = count;
-    build_index(std::move(level));
+    list.size_ = count;
+    build_index(list, std::move(level));
 }
 
-Steps SkipList::build_in_steps(std::span<Member* const> members) {
-    return fill(members.size(), [members, at = std::size_t{0}]() mutable {
+Steps SkipList::Loader::build(SkipList& list, std::span<Member* const> members) {
+    return fill(list, members.size(), [members, at = std::size_t{0}]() mutable {
         constexpr std::size_t kAhead = 16;
         if (at + kAhead < members.size()) prefetch(members[at + kAhead]);
         const Member* const member = members[at++];
@@ -606,9 +606,9 @@ Steps SkipList::build_in_steps(std::span<Member* const> members) {
     });
 }
 
-Steps SkipList::copy_without(const SkipList& other, std::size_t from, std::size_t count) {
+Steps SkipList::Loader::copy_without(SkipList& list, const SkipList& other, std::size_t from, std::size_t count) {
     const Place behind = other.at(from + count);
-    return fill(other.size() - count, [=, place = other.first(), rank = std::size_t{0}]() mutable {
+    return fill(list, other.size() - count, [=, place = other.first(), rank = std::size_t{0}]() mutable {
         if (rank++ == from) place = behind;
         if (place.at == 0 && place.leaf->next != nullptr) prefetch_leaf(place.leaf->next);
         const std::pair entry{place.score(), place.member()};
@@ -618,7 +618,7 @@ Steps SkipList::copy_without(const SkipList& other, std::size_t from, std::size_
 }
 
 // `level` has a child for each leaf.
-void SkipList::build_index(std::vector<Child> level) {
+void SkipList::Loader::build_index(SkipList& list, std::vector<Child> level) {
     constexpr std::size_t kFilled = kFanout - 7;  // room for what comes
     while (level.size() > 1) {
         std::vector<Child> above;
@@ -626,15 +626,17 @@ void SkipList::build_index(std::vector<Child> level) {
         above.reserve(nodes);
         for (std::size_t i = 0, done = 0; i < nodes; ++i) {
             const std::size_t until = level.size() * (i + 1) / nodes;
-            Index* index = new_index(static_cast<unsigned>(until - done));
+            Index* index = list.new_index(static_cast<unsigned>(until - done));
             for (; done < until; ++done) index->children()[index->count++] = level[done];
             above.push_back(child_of(index));
         }
         level = std::move(above);
-        ++height_;
+        ++list.height_;
     }
-    root_ = level[0].node;
+    list.root_ = level[0].node;
 }
+
+void SkipList::build(std::span<Member* const> members) { Loader::build(*this, members).finish(); }
 
 // ---- Truths ----
 

@@ -171,11 +171,9 @@ class SkipList {
     // The visitor may free them. O(log n + count).
     template <typename F>
     void erase_ranks(std::size_t from, std::size_t count, F&& visit);
-    // Fills an empty list with members that are in order. O(n). An unfinished list may only be destroyed.
-    void build(std::span<Member* const> members) { build_in_steps(members).finish(); }
-    Steps build_in_steps(std::span<Member* const> members);
-    // The same with the entries of another list, except for `count` of them from rank `from` on. Reads no member.
-    Steps copy_without(const SkipList& other, std::size_t from, std::size_t count);
+    // Fills an empty list with members that are in order. O(n).
+    void build(std::span<Member* const> members);
+    class Loader;
     // Forgets all entries. O(n / 44).
     void clear() noexcept;
 
@@ -287,10 +285,6 @@ class SkipList {
     void remove_child(Path& path, unsigned level);
     void shrink_root() noexcept;
 
-    template <typename Next>
-    Steps fill(std::size_t count, Next next);
-    void build_index(std::vector<Child> level);
-
     Leaf* new_leaf(Leaf* behind);
     void drop_leaf(Leaf* leaf) noexcept;
     Index* new_index(unsigned wanted);
@@ -307,6 +301,20 @@ class SkipList {
     std::size_t leaves_ = 0;
     std::size_t index_bytes_ = 0;
     unsigned height_ = 0;  // levels of index nodes
+};
+
+// Fills an empty list in steps, from the leaves up. An unfinished list may only be destroyed.
+class SkipList::Loader {
+  public:
+    // With members that are in order.
+    static Steps build(SkipList& list, std::span<Member* const> members);
+    // With the entries of another list, except for `count` of them from rank `from` on. Reads no member.
+    static Steps copy_without(SkipList& list, const SkipList& other, std::size_t from, std::size_t count);
+
+  private:
+    template <typename Next>
+    static Steps fill(SkipList& list, std::size_t count, Next next);
+    static void build_index(SkipList& list, std::vector<Child> level);
 };
 
 // ---- Inline parts ----
