@@ -99,7 +99,8 @@ void InputReader::receive_ahead() {
     for (std::size_t i = ready_at_; i < ahead_end_; ++i) {
         auto* const connection = connection_of(ready_[i]);
         if (connection == nullptr || (ready_[i].events & EPOLLIN) == 0 || connection->buried) continue;
-        if (connection->tls != nullptr || connection->reading || !reads_shared(*connection)) continue;
+        if (connection->reading || !reads_shared(*connection)) continue;
+        if (connection->tls != nullptr && (connection->sending || !connection->tls->can_batch())) continue;
         ahead_[i].at = shared_.data() + shared_used_;
         shared_used_ += kReadStride;
         io.receive(connection->fd, {ahead_[i].at, kReadBytes}, connection->unix_socket);
@@ -112,6 +113,12 @@ void InputReader::receive_ahead() {
         if (io.was_cut(next)) connection_of(ready_[i])->more_behind = true;
         ahead_[i].result = results[next++];
         if (ahead_[i].result == IoBatch::kNotDone) ahead_[i].at = nullptr;
+        if (Connection& connection = *connection_of(ready_[i]); connection.tls != nullptr && ahead_[i].result > 0) {
+            if ((ready_[i].events & EPOLLRDHUP) != 0) note_behind(connection, ready_[i].events);
+            const auto raw_bytes = static_cast<std::size_t>(ahead_[i].result);
+            const ssize_t result = receive_tls(connection, {ahead_[i].at, kReadBytes}, raw_bytes);
+            ahead_[i].result = result < 0 ? -errno : static_cast<int>(result);
+        }
     }
 }
 
@@ -233,9 +240,10 @@ bool InputReader::handle_result(Connection& connection, ssize_t result, int fail
 }
 
 // Handshakes and decryption cost more than their bytes suggest, so their time is charged to the budget.
-ssize_t InputReader::receive_tls(Connection& connection, std::span<char> room) {
+ssize_t InputReader::receive_tls(Connection& connection, std::span<char> room, std::size_t raw_bytes) {
     const std::uint64_t started = CycleClock::ticks();
-    const ssize_t result = connection.receive(room);
+    const ssize_t result =
+        raw_bytes == 0 ? connection.receive(room) : connection.tls->decrypt_in_place(connection.fd, room, raw_bytes);
     const int failure = errno;
     deps_.budget.charge(CycleClock::ns(CycleClock::ticks() - started));
     handle_tls_state(connection, result < 0 && failure == EPROTO);

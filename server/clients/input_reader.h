@@ -6,7 +6,7 @@
 // of them (IoBatch, receive_ahead):
 //
 //     ready:   A  B  C  D  E ...      shared:  | A's read | B's | - | D's | ...
-//                    ^ready_at_                                   `- C has TLS or pending input: it is read separately
+//                    ^ready_at_                                   `- C has pending input: it is read separately
 //
 // Invariants:
 //   1. The shared buffer is not reused while the batch, or a read that was made ahead, refers to it.
@@ -104,7 +104,8 @@ class InputReader {
     void read_pending(Connection& connection);
     void read_large(Connection& connection, std::span<char> room);
     bool receive(Connection& connection, char* to, std::size_t room, std::size_t& got);
-    ssize_t receive_tls(Connection& connection, std::span<char> room);
+    // `raw_bytes` are in `room` already, if an IoBatch has read the socket.
+    ssize_t receive_tls(Connection& connection, std::span<char> room, std::size_t raw_bytes = 0);
 
     const Dependencies deps_;
     MappedBytes shared_;

@@ -17,9 +17,33 @@
 #include "server/clients/write_queue.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/stats.h"
+#include "server/net/tls_channel.h"
 #include "server/session/sessions.h"
 
 namespace keel {
+
+namespace {
+
+// Replaces the pieces by their TLS records. Returns the new number of pieces; 0 leaves the connection to write().
+std::size_t encrypt_ahead(Connection& connection, std::span<iovec> pieces) {
+    // An I/O thread may be using the channel.
+    if (connection.reading || connection.sending || !connection.tls->can_batch()) return 0;
+    std::size_t taken = 0;
+    const std::span<char> records = connection.tls->encrypt(pieces, taken);
+    if (records.empty()) return 0;
+    connection.sent_ahead = static_cast<int>(taken);
+    pieces[0] = {records.data(), records.size()};
+    return 1;
+}
+
+void note_batched_send(Connection& connection, int result) {
+    if (connection.tls == nullptr) [[likely]]
+        connection.sent_ahead = result;
+    else if (result > 0)  // write() retries the other records, and handles their error
+        connection.tls->note_sent(static_cast<std::size_t>(result));
+}
+
+}  // namespace
 
 void OutputWriter::write_queued() {
     if (deps_.offload.has_threads()) deps_.offload.offload_writes();
@@ -47,17 +71,18 @@ void OutputWriter::send_ahead() {
         if (io.size() == 0) return;
         const std::span<const int> results = io.run();
         for (std::size_t i = 0; i < results.size(); ++i) {
-            if (results[i] != IoBatch::kNotDone) asked[i]->sent_ahead = results[i];
+            if (results[i] != IoBatch::kNotDone) note_batched_send(*asked[i], results[i]);
         }
     };
     for (std::size_t i = 0; i < queued; ++i) {
         Connection* const connection = &deps_.write_queue[i];
         const std::size_t bytes = connection->output.bytes();
-        if (bytes == 0 || bytes > TurnBudget::kShortReplyBytes || connection->buried || connection->tls != nullptr)
-            continue;
+        if (bytes == 0 || bytes > TurnBudget::kShortReplyBytes || connection->buried) continue;
         if (connection->has_held_output()) continue;
         std::array<iovec, IoBatch::kMostPieces> pieces;
-        const std::size_t count = connection->output.gather(pieces.data(), pieces.size());
+        std::size_t count = connection->output.gather(pieces.data(), pieces.size());
+        if (connection->tls != nullptr) count = encrypt_ahead(*connection, {pieces.data(), count});
+        if (count == 0) continue;
         asked[io.size()] = connection;
         io.send(connection->fd, {pieces.data(), count});  // write() sends any further chunks
         if (io.size() == IoBatch::kMost) {

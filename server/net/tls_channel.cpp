@@ -123,16 +123,41 @@ ssize_t TlsChannel::receive(int fd, std::span<char> room) {
         } else {
             raw_ = raw_left_;
         }
-        read_records(room, got);
-        // raw_ may lie in raw_left_.
-        std::string left{raw_};
-        raw_left_.swap(left);
-        raw_ = {};
-        if (!scratch_->sealed.empty()) transmit(fd);
-        if (unsent_.size() > (established_ ? kUnsent : kUnsentHandshake))
-            fail("the other end wants answers that it does not read");
+        decrypt(fd, room, got);
         if (emptied_ || got == 0) break;  // whoever sends much that is no data has to take turns, too
     }
+    return result_of_receive(got);
+}
+
+bool TlsChannel::can_batch() const {
+    return established_ && !ended_ && !failed_ && raw_left_.empty() && unsent_.empty() &&
+           SSL_pending(ssl_.get()) == 0 && SSL_is_init_finished(ssl_.get()) == 1;
+}
+
+ssize_t TlsChannel::decrypt_in_place(int fd, std::span<char> room, std::size_t raw_bytes) {
+    KEEL_CHECK(raw_left_.empty() && raw_bytes <= scratch_->raw.size());
+    std::memcpy(scratch_->raw.data(), room.data(), raw_bytes);
+    raw_ = {scratch_->raw.data(), raw_bytes};
+    took_ = true;
+    emptied_ = raw_bytes < room.size();
+    std::size_t got = 0;
+    decrypt(fd, room, got);
+    return result_of_receive(got);
+}
+
+// Consumes raw_, and sends the responses that TLS itself requires.
+void TlsChannel::decrypt(int fd, std::span<char> room, std::size_t& got) {
+    read_records(room, got);
+    // raw_ may lie in raw_left_.
+    std::string left{raw_};
+    raw_left_.swap(left);
+    raw_ = {};
+    if (!scratch_->sealed.empty()) transmit(fd);
+    if (unsent_.size() > (established_ ? kUnsent : kUnsentHandshake))
+        fail("the other end wants answers that it does not read");
+}
+
+ssize_t TlsChannel::result_of_receive(std::size_t got) {
     if (got > 0) return static_cast<ssize_t>(got);
     told_end_ = ended_ || failed_;
     if (ended_) return 0;
@@ -198,6 +223,18 @@ ssize_t TlsChannel::send(int fd, std::span<const iovec> pieces, std::size_t most
     }
     if (!transmit(fd) && errno != EAGAIN) return -1;
     return static_cast<ssize_t>(taken);
+}
+
+std::span<char> TlsChannel::encrypt(std::span<const iovec> pieces, std::size_t& taken) {
+    KEEL_CHECK(unsent_.empty());
+    if (seal(pieces, kSealBytes, taken)) unsent_ = scratch_->sealed;
+    scratch_->sealed.clear();
+    return unsent_;
+}
+
+void TlsChannel::note_sent(std::size_t bytes) {
+    unsent_.erase(0, bytes);
+    if (unsent_.empty()) std::string{}.swap(unsent_);
 }
 
 // Into records, as few as will do. A piece that fills a record goes as it is; small ones are put together.

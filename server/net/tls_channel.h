@@ -64,6 +64,10 @@ class TlsChannel {
     // As recv: bytes of plain text, 0 at the end, -1 with errno. EAGAIN: nothing for now, though bytes may have come;
     // EPROTO: the other end did not keep to TLS or to our rules, error() says how, and it has been told.
     ssize_t receive(int fd, std::span<char> room);
+    // Whether an IoBatch may make the next recv and the next send.
+    [[nodiscard]] bool can_batch() const;
+    // As receive(), after a batch has received `raw_bytes` (1 to kRawBytes) into `room`. Does not read the socket.
+    ssize_t decrypt_in_place(int fd, std::span<char> room, std::size_t raw_bytes);
     // After a receive(): there is more to be had without news from the socket, or the socket was not read empty.
     [[nodiscard]] bool more() const;
     // The last receive() took bytes from the socket.
@@ -76,6 +80,10 @@ class TlsChannel {
     // As sendmsg, of at most `most` bytes of plain text: how many are taken over; -1 with EAGAIN: none, as the socket
     // takes no more. What is taken over is gone for the caller, and sent by this call or a later one.
     ssize_t send(int fd, std::span<const iovec> pieces, std::size_t most);
+    // As send(), but returns the records for a batch to send; nothing after a failure. They count as unsent until
+    // note_sent(). Requires can_batch(), and pieces of 1 to kSealBytes bytes.
+    [[nodiscard]] std::span<char> encrypt(std::span<const iovec> pieces, std::size_t& taken);
+    void note_sent(std::size_t bytes);
     // Bytes wait here for the socket to take them; send() without pieces tries.
     [[nodiscard]] bool unsent() const { return !unsent_.empty(); }
     // Tells the other end that nothing more comes, as far as its socket takes it.
@@ -97,6 +105,8 @@ class TlsChannel {
     };
 
     [[nodiscard]] bool speaks_plainly() const;
+    void decrypt(int fd, std::span<char> room, std::size_t& got);
+    ssize_t result_of_receive(std::size_t got);
     void read_records(std::span<char> room, std::size_t& got);
     bool seal(std::span<const iovec> pieces, std::size_t most, std::size_t& taken);
     bool transmit(int fd);

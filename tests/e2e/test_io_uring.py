@@ -7,9 +7,9 @@ import subprocess
 
 import pytest
 
-from keel import SANITIZED, keel_only, one_thread_only, plain_only
+from keel import SANITIZED, keel_only, one_thread_only
 
-pytestmark = [keel_only, plain_only, one_thread_only, pytest.mark.skipif(SANITIZED, reason="preloads a library")]
+pytestmark = [keel_only, one_thread_only, pytest.mark.skipif(SANITIZED, reason="preloads a library")]
 PARTIAL_SUBMIT = """
 #include <liburing.h>
 int io_uring_submit_and_wait(struct io_uring* ring, unsigned count) {

@@ -14,7 +14,7 @@ import time
 import pytest
 
 from certificates import Authority, directives, run
-from keel import IS_PEER, PATIENCE, Server, config_get, free_port, info_of, keel_only, npm_package, tls_client, wait_for
+from keel import IS_PEER, PATIENCE, Server, config_get, free_port, info_of, keel_only, npm_package, stopped, tls_client, wait_for
 from resp import Client, Closed, Error, encode
 
 
@@ -648,3 +648,45 @@ def test_ioredis(tls, authority, tmp_path):
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout) == {"pipeline": ["OK", 2, "2"], "multi": [3, 1], "script": 13, "message": ["news", "hello"],
                                        "large": 3000000}
+
+
+@keel_only
+@pytest.mark.parametrize("threads", [1, 2])
+def test_records_of_several_clients_are_received_and_sent_in_one_batch(tls, threads):
+    server = tls(tls_auth_clients="no", config={"io-threads": threads})
+    with server.client(None) as c:
+        names = ("whole", "split", "long", "broken", "goodbye", "closed")
+        clients = {name: Bare(server) for name in names}
+        server.wait_until_idle()
+        with stopped(server):
+            for name, client in clients.items():
+                client.tls.write(encode("SET", name, "x" * (50_000 if name == "long" else 1)))
+            clients["whole"].tls.write(encode("GET", "whole") + encode("QUIT"))
+            clients["long"].tls.write(encode("STRLEN", "long") + encode("QUIT"))
+            with pytest.raises(ssl.SSLWantReadError):
+                clients["goodbye"].tls.unwrap()
+            clients["split"].socket.sendall(clients["split"].outgoing.read(20))
+            for name in set(names) - {"split"}:
+                clients[name].flush(b"\x17\x03\x03\x00\x20" + b"z" * 32 if name == "broken" else b"")
+            clients["closed"].socket.shutdown(socket.SHUT_WR)
+        assert clients["whole"].read_until_end() == b"+OK\r\n$1\r\nx\r\n+OK\r\n"
+        assert clients["long"].read_until_end() == b"+OK\r\n:50000\r\n+OK\r\n"
+        assert [clients[name].read_until_end() for name in ("goodbye", "closed")] == [b"+OK\r\n"] * 2
+        clients["split"].tls.write(encode("QUIT"))
+        clients["split"].flush()
+        assert clients["split"].read_until_end() == b"+OK\r\n+OK\r\n"
+        wait_for(lambda: info_of(c, "clients")["connected_clients"] == "1", what="all of them to be closed")
+
+
+@keel_only
+def test_batched_records_wait_for_full_sockets(tls):
+    server = tls()
+    subscribers = [server.client() for _ in range(4)]
+    messages = [b"%08d" % i * 1500 for i in range(600)]
+    for subscriber in subscribers:
+        subscriber("SUBSCRIBE", "news")
+    with server.client() as c:
+        assert {c("PUBLISH", "news", message) for message in messages} == {4}
+    for subscriber in subscribers:
+        with subscriber:
+            assert all(subscriber.read()[2] == message for message in messages)
