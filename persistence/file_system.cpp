@@ -15,6 +15,15 @@ Status append_all(AppendFile& file, Bytes bytes) {
     return {};
 }
 
+Status append_all_pieces(AppendFile& file, std::span<Bytes> pieces) {
+    while (pieces.size() > 1) {
+        KEEL_TRY(std::size_t written, file.append_pieces(pieces));
+        for (; pieces.size() > 1 && written >= pieces[0].size(); pieces = pieces.subspan(1)) written -= pieces[0].size();
+        pieces[0].remove_prefix(written);
+    }
+    return pieces.empty() ? Status{} : append_all(file, pieces[0]);
+}
+
 Result<std::string> read_file(FileSystem& files, const std::string& path, std::uint64_t most_bytes) {
     KEEL_TRY(auto file, files.open_read(path));
     KEEL_TRY(const std::uint64_t size, file->size());

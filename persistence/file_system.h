@@ -37,8 +37,12 @@ class AppendFile {
     // Writes at the end, with one system call. How many bytes went in: fewer than asked for when the disk is full, at
     // least one unless `bytes` is empty.
     [[nodiscard]] virtual Result<std::size_t> append(Bytes bytes) = 0;
+    // The same for one or more pieces, none of them empty. It may end after any piece.
+    [[nodiscard]] virtual Result<std::size_t> append_pieces(std::span<const Bytes> pieces) { return append(pieces[0]); }
     // Forces what was appended before the call, and the file's size, to the disk.
     [[nodiscard]] virtual Status sync() = 0;
+    // Advises the kernel to free its page cache of these synced bytes. It may run on the thread of sync().
+    virtual void release_cache(std::uint64_t /*from*/, std::uint64_t /*to*/) {}
     // Cuts the file; what comes next is appended there. Not a way to grow it.
     [[nodiscard]] virtual Status truncate(std::uint64_t size) = 0;
     [[nodiscard]] virtual const std::string& path() const = 0;
@@ -88,6 +92,8 @@ class FileSystem {
 
 // All of `bytes`, with as many calls as it takes. On an error a part may be in the file.
 [[nodiscard]] Status append_all(AppendFile& file, Bytes bytes);
+// The same for pieces that are not empty. Modifies them.
+[[nodiscard]] Status append_all_pieces(AppendFile& file, std::span<Bytes> pieces);
 
 // The whole file. An error if it is larger than `most_bytes`.
 [[nodiscard]] Result<std::string> read_file(FileSystem& files, const std::string& path, std::uint64_t most_bytes);

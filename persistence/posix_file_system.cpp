@@ -6,9 +6,13 @@
 #include <fmt/core.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
+#include <climits>
 
 namespace keel {
 
@@ -44,16 +48,28 @@ class PosixAppendFile final : public AppendFile {
 
     Result<std::size_t> append(Bytes bytes) override {
         if (bytes.empty()) return std::size_t{0};
-        const ssize_t written = again([&] { return write(fd_.get(), bytes.data(), bytes.size()); });
-        if (written < 0) return io_error("Can't write to", path_, errno);
-        // Of a file on disk nobody gets 0 back; if it came to be, looping on it would never end.
-        if (written == 0) return io_error("Can't write to", path_, ENOSPC);
-        return static_cast<std::size_t>(written);
+        return result_of_write(again([&] { return write(fd_.get(), bytes.data(), bytes.size()); }));
+    }
+
+    Result<std::size_t> append_pieces(std::span<const Bytes> pieces) override {
+        std::array<iovec, IOV_MAX> vectors;
+        const std::size_t count = std::min(pieces.size(), vectors.size());
+        for (std::size_t i = 0; i < count; ++i) vectors[i] = {const_cast<char*>(pieces[i].data()), pieces[i].size()};
+        return result_of_write(again([&] { return writev(fd_.get(), vectors.data(), static_cast<int>(count)); }));
     }
 
     Status sync() override {
         if (again([&] { return fdatasync(fd_.get()); }) == -1) return io_error("Can't sync", path_, errno);
         return {};
+    }
+
+    // The kernel skips a folio that is only partly inside the range. The last one is kept for the next append.
+    void release_cache(std::uint64_t from, std::uint64_t to) override {
+        constexpr std::uint64_t kMaxFolioBytes = 2 << 20;
+        from -= from % kMaxFolioBytes;
+        to -= to % kMaxFolioBytes;
+        if (from < to)
+            posix_fadvise(fd_.get(), static_cast<off_t>(from), static_cast<off_t>(to - from), POSIX_FADV_DONTNEED);
     }
 
     Status truncate(std::uint64_t size) override {
@@ -73,6 +89,13 @@ class PosixAppendFile final : public AppendFile {
     }
 
   private:
+    Result<std::size_t> result_of_write(ssize_t written) const {
+        if (written < 0) return io_error("Can't write to", path_, errno);
+        // Of a file on disk nobody gets 0 back; if it came to be, looping on it would never end.
+        if (written == 0) return io_error("Can't write to", path_, ENOSPC);
+        return static_cast<std::size_t>(written);
+    }
+
     Descriptor fd_;  // opened with O_APPEND: always at the end
     std::string path_;
 };

@@ -49,7 +49,7 @@ class Backlog {
         Block* block;
         std::size_t at;  // in the block
         std::size_t size;
-        bool is_argument;  // copy it: another owner of the block would keep a deleted value counted as data
+        bool is_argument;  // the keyspace may share the block
     };
     // The bytes from `offset` on, as far as they lie in one block, at most `most`. offset < end().
     [[nodiscard]] Piece piece(std::uint64_t offset, std::size_t most) const;

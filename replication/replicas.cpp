@@ -539,7 +539,8 @@ void Replicas::feed(Replica& replica, std::size_t max_unsent) {
     while (replica.offset < backlog_.end() && replica.output->unsent() < max_unsent) {
         const Backlog::Piece piece = backlog_.piece(replica.offset, kMaxAhead);
         if (framed) write_frame(*replica.output, FrameKind::stream, piece.size);
-        if (piece.is_argument)
+        // A reference keeps a deleted value counted as data, which the unsent bytes offset only for a small block.
+        if (piece.is_argument && piece.block->size > kMaxAhead)
             replica.output->write(piece.block->bytes().substr(piece.at, piece.size));
         else
             pass(*replica.output, *piece.block, piece.at, piece.size);

@@ -28,6 +28,15 @@ void append_copy(SplicedBytes& buffer, Bytes bytes) {
         buffer.append(*BlockPtr{Block::copy_of(bytes, bytes.size())});
 }
 
+// One long write lets the kernel use large folios for its page cache.
+Status write_spliced(AppendFile& file, const SplicedBytes& bytes) {
+    if (bytes.size() == bytes.text().size()) [[likely]]
+        return append_all(file, bytes.text());
+    std::vector<Bytes> pieces;
+    bytes.each_piece([&pieces](Bytes piece, Block*) { pieces.push_back(piece); });
+    return append_all_pieces(file, pieces);
+}
+
 }  // namespace
 
 Log::Log(Folder folder, const Aof& settings, Helper& helper, DurabilityListener& listener)
@@ -222,10 +231,7 @@ bool Log::put_buffer(bool seal) {
     const std::size_t size = buffer_.size();
     const bool sealed = next.unsealed() > 0 && (seal || next.unsealed() >= kSealEvery);
     if (sealed) buffer_.text() += next.seal();
-    Status written;
-    buffer_.each_piece([&](Bytes piece, Block*) {
-        if (written) written = append_to_file(piece);
-    });
+    const Status written = write_spliced(*file_, buffer_);
     buffer_.truncate(size);
     if (!written) return failed_write(written.error()), false;
     if (sealed) last_seal_ms_ = now_ms_;
@@ -308,7 +314,7 @@ void Log::sync_if_due() {
 
 void Log::start_sync() {
     const auto done = [this](const SyncLanes::Done& sync) { on_synced(sync); };
-    if (!syncs_.begin(file_, chain_, now_ms_, sync_failed_, done)) return;
+    if (!syncs_.begin(file_, durable_.position(), chain_, now_ms_, sync_failed_, done)) return;
     dirty_ = false;
     sync_requested_ = sync_requested_ && !buffer_.empty();
     last_sync_ms_ = now_ms_;

@@ -13,6 +13,9 @@ namespace keel::aof {
 
 namespace {
 
+// A sync of so much frees its page cache, so that the next writes reuse those pages. A smaller one leaves it for a restart.
+constexpr std::uint64_t kMinReleasedBytes = 8 << 20;
+
 std::uint32_t us_since(std::chrono::steady_clock::time_point began) {
     const auto us = std::chrono::duration_cast<std::chrono::microseconds>(std::chrono::steady_clock::now() - began);
     return static_cast<std::uint32_t>(
@@ -44,8 +47,8 @@ bool SyncLanes::has_room_for(std::uint64_t bytes, std::uint64_t under_way, const
     return has_room(file, now_ms) && (running_ == 0 || bytes >= (bytes + under_way) / wanted());
 }
 
-bool SyncLanes::begin(const std::shared_ptr<AppendFile>& file, const Chain& point, std::int64_t now_ms,
-                      std::shared_ptr<std::atomic<bool>> failed, std::function<void(Done)> done) {
+bool SyncLanes::begin(const std::shared_ptr<AppendFile>& file, std::uint64_t from, const Chain& point,
+                      std::int64_t now_ms, std::shared_ptr<std::atomic<bool>> failed, std::function<void(Done)> done) {
     const std::size_t number = free_lane();
     KEEL_CHECK(number < lanes_.size());
     Lane& lane = lanes_[number];
@@ -61,11 +64,13 @@ bool SyncLanes::begin(const std::shared_ptr<AppendFile>& file, const Chain& poin
     lane.point = point;
     lane.began_ms = now_ms;
     helper_.run(
-        [through = number > 0 ? lane.own : file, failed = std::move(failed), took = lane.took_us] {
+        [through = number > 0 ? lane.own : file, failed = std::move(failed), took = lane.took_us, from,
+         to = point.position()] {
             const auto began = std::chrono::steady_clock::now();
             Status synced = through->sync();
             took->store(us_since(began));
             if (!synced) failed->store(true);
+            if (synced && to >= from + kMinReleasedBytes) through->release_cache(from, to);
             return synced;
         },
         [this, number, alive = std::weak_ptr<char>(alive_), done = std::move(done)](Status status) {

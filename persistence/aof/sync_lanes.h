@@ -49,9 +49,10 @@ class SyncLanes {
                                     const std::shared_ptr<AppendFile>& file, std::int64_t now_ms) const;
     // Begins one on a helper thread; there must be room. Before `done` is called, `failed` is set there if the sync
     // failed. False: there is no thread for it, or the file could not be opened once more; it has to wait for one that
-    // runs.
-    [[nodiscard]] bool begin(const std::shared_ptr<AppendFile>& file, const Chain& point, std::int64_t now_ms,
-                             std::shared_ptr<std::atomic<bool>> failed, std::function<void(Done)> done);
+    // runs. The file is already durable up to the position `from`.
+    [[nodiscard]] bool begin(const std::shared_ptr<AppendFile>& file, std::uint64_t from, const Chain& point,
+                             std::int64_t now_ms, std::shared_ptr<std::atomic<bool>> failed,
+                             std::function<void(Done)> done);
     // The file is not to be synced any more, unless by those that run.
     void close_files();
 

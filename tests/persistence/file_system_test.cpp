@@ -164,3 +164,49 @@ TEST_CASE("fake disk: the n-th call fails, writes come out short, the disk fills
     CHECK_FALSE(disk.sync_folder("/d").has_value());
     CHECK((*file)->sync().has_value());
 }
+
+namespace {
+
+// Writes at most `max_bytes` in a call, across the ends of pieces.
+class ShortWrites final : public AppendFile {
+  public:
+    explicit ShortWrites(std::size_t max_bytes) : max_bytes_(max_bytes) {}
+    Result<std::size_t> append(Bytes bytes) override { return append_pieces({&bytes, 1}); }
+    Result<std::size_t> append_pieces(std::span<const Bytes> pieces) override {
+        std::string all;
+        for (const Bytes piece : pieces) all += piece;
+        content += all.substr(0, max_bytes_);
+        return std::min(all.size(), max_bytes_);
+    }
+    Status sync() override { return {}; }
+    Status truncate(std::uint64_t) override { return {}; }
+    const std::string& path() const override { return content; }
+    Result<std::unique_ptr<AppendFile>> reopen() const override { return std::unique_ptr<AppendFile>{}; }
+
+    std::string content;
+
+  private:
+    std::size_t max_bytes_;
+};
+
+}  // namespace
+
+TEST_CASE("file system: pieces are appended once, wherever a write ends") {
+    for (std::size_t max_bytes = 1; max_bytes <= 12; ++max_bytes) {
+        ShortWrites file{max_bytes};
+        std::vector<Bytes> pieces{"a", "bcd", "ef", "g", "hijk"};
+        REQUIRE(append_all_pieces(file, pieces));
+        CHECK(file.content == "abcdefghijk");
+    }
+}
+
+TEST_CASE("file system: more pieces than one system call takes") {
+    TestFolder directory;
+    const std::string path = join_path(directory.path, "file");
+    std::string text;
+    for (int i = 1000; i < 4000; ++i) text += std::to_string(i);
+    std::vector<Bytes> pieces;
+    for (std::size_t at = 0; at < text.size(); at += 4) pieces.push_back(Bytes{text}.substr(at, 4));
+    REQUIRE(append_all_pieces(**directory.files.create(path), pieces));
+    CHECK(*read_file(directory.files, path, text.size()) == text);
+}
