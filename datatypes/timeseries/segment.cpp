@@ -9,6 +9,7 @@
 
 #include "datatypes/timeseries/columns.h"
 #include "datatypes/timeseries/decimals.h"
+#include "protocol/base/cpu_dispatch.h"
 
 namespace keel::timeseries {
 
@@ -174,7 +175,7 @@ Bytes Segment::encode(std::span<const Sample> samples, bool is_compressed, Buffe
     char* out = buffer.data() + kHeaderBytes;
     unsigned code = kPlainCode;
     if (is_compressed) {
-        code = write_columns(out, samples);
+        code = with_best_instructions([&] { return write_columns(out, samples); });
     } else {
         std::memcpy(out, samples.data(), samples.size_bytes());
         out += samples.size_bytes();
@@ -188,6 +189,10 @@ Bytes Segment::encode(std::span<const Sample> samples, bool is_compressed, Buffe
 }
 
 void Segment::decode(Sample* out) const {
+    with_best_instructions([this, out] { decode_columns(out); });
+}
+
+void Segment::decode_columns(Sample* out) const {
     const std::size_t count = size();
     const unsigned flagged_code = load_le<std::uint8_t>(data_ + kCodeAt);
     const unsigned code = flagged_code & ~kAdaptiveTimesFlag;

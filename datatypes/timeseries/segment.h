@@ -49,6 +49,8 @@ class Segment {
     static constexpr std::size_t kCodeAt = 3;
     static constexpr std::size_t kFirstTimeAt = 4;
 
+    void decode_columns(Sample* out) const;
+
     const char* data_;
 };
 

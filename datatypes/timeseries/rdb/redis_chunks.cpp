@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "datatypes/timeseries/rdb/fields.h"
+#include "protocol/base/cpu_dispatch.h"
 #include "protocol/base/number.h"
 
 namespace keel::timeseries {
@@ -83,6 +84,18 @@ void put_gorilla_value(GorillaState& state, BitPacker& out, PendingBits time, st
     const std::uint64_t head = 1U | (opens & (2U | (high | (state.window() - 1) << kLeadingBits) << 2U));
     out.put(time.bits | head << time.count, time.count + select_by_mask(opens, kWindowHeadBits, 2));
     out.put_long(changed >> state.trailing, state.window());
+}
+
+// Works on copies, which the written bytes cannot alias.
+void put_gorilla_samples(GorillaState& state, BitPacker& out, std::span<const Sample> samples) {
+    GorillaState local = state;
+    BitPacker packer = out;
+    for (const Sample sample : samples) {
+        const PendingBits time = put_gorilla_time(local, packer, static_cast<std::uint64_t>(sample.time));
+        put_gorilla_value(local, packer, time, std::bit_cast<std::uint64_t>(sample.value));
+    }
+    state = local;
+    out = packer;
 }
 
 // Returns false if the bits are invalid.
@@ -174,10 +187,7 @@ class ChunkEncoder {
             const std::size_t free_bits = std::size_t{bytes_} * CHAR_BIT - chunk.bits;
             const std::size_t count = std::clamp<std::size_t>(free_bits / kMaxSampleBits, 1, run_.size());
             GorillaState state = chunk.last;
-            for (const Sample sample : run_.first(count)) {
-                const PendingBits time = put_gorilla_time(state, out, static_cast<std::uint64_t>(sample.time));
-                put_gorilla_value(state, out, time, std::bit_cast<std::uint64_t>(sample.value));
-            }
+            with_best_instructions([&] { put_gorilla_samples(state, out, run_.first(count)); });
             const std::size_t bits = out.bits_since(chunk.data.data());
             if (bits - chunk.bits > free_bits) return clear_unused_bits(chunk);
             chunk.last = state;
@@ -232,7 +242,7 @@ class LoadedSamples {
         return true;
     }
 
-    void flush() {
+    [[gnu::noinline]] void flush() {
         samples_.add_chunks(pending_, format_);
         pending_.clear();
     }
@@ -279,7 +289,8 @@ Status load_compressed_chunk(ModuleLoader& in, LoadedSamples& samples) {
     if (chunk.bits > data.size() * CHAR_BIT) return kCorruptSeries;
     std::vector<std::uint64_t> words(words_for(chunk.bits) + kSpareWords);
     if (chunk.bits > 0) std::memcpy(words.data(), data.data(), bytes_for(chunk.bits));
-    if (chunk.count > 0 && !decode_gorilla_chunk(chunk, words.data(), samples)) return kCorruptSeries;
+    const auto decode = [&] { return decode_gorilla_chunk(chunk, words.data(), samples); };
+    if (chunk.count > 0 && !with_best_instructions(decode)) return kCorruptSeries;
     return {};
 }
 
