@@ -18,10 +18,13 @@
 #include <array>
 #include <numeric>
 #include <optional>
+#include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "datatypes/command/precomputation.h"
+#include "datatypes/core/lookups_in_steps.h"
 #include "datatypes/encodings/listpack_index.h"
 #include "datatypes/set/access.h"
 #include "datatypes/set/builder.h"
@@ -100,6 +103,7 @@ Integers filter_first(const Sources& sources, Keep keep) {
 //
 // A walk makes passes(), each over the members of source(pass). run() does a part of one pass: it calls
 // visit(const Member&) for members of the result, until that returns false. max_count() bounds the size of the result.
+// In an intersection or difference of one pass, keeps() decides for a single member.
 // integers() returns the whole result instead, if all sets are intsets and merging them costs less.
 
 class Intersection {
@@ -116,14 +120,14 @@ class Intersection {
     [[nodiscard]] static std::size_t passes() { return 1; }
     [[nodiscard]] const SetView& source(std::size_t) const { return sources_.front(); }
     [[nodiscard]] std::size_t max_count() const { return sources_.front().count(); }
+    [[nodiscard]] bool keeps(const Member& member) const {
+        return std::ranges::all_of(sources_.subspan(1), [&member](const Source& set) { return set.contains(member); });
+    }
 
     template <typename F>
     bool run(std::size_t, Segments part, F&& visit) {
         const std::span<const Source> others = sources_.subspan(1);
-        const auto visit_common = [&](const Member& member) -> bool {
-            const auto has_member = [&member](const Source& set) { return set.contains(member); };
-            return !std::all_of(others.begin(), others.end(), has_member) || visit(member);
-        };
+        const auto visit_common = [&](const Member& member) -> bool { return !keeps(member) || visit(member); };
         return sources_.front().each_looked_up_in(others.empty() ? SetView{} : SetView{others.front()}, visit_common,
                                                   part);
     }
@@ -183,6 +187,7 @@ class Difference {
     [[nodiscard]] std::size_t passes() const { return joined_ ? others_.size() + 1 : 1; }
     [[nodiscard]] const SetView& source(std::size_t pass) const { return pass + 1 < passes() ? others_[pass] : first_; }
     [[nodiscard]] std::size_t max_count() const { return first_.count(); }
+    [[nodiscard]] bool keeps(const Member& member) const { return !any_has(others_, member); }
 
     template <typename F>
     bool run(std::size_t pass, Segments part, F&& visit) {
@@ -255,7 +260,7 @@ class Combination final : public Precomputation {
     // An upper bound of the lookups.
     [[nodiscard]] std::uint64_t estimated_ns() const override {
         constexpr std::uint64_t kLookupNs = 80;
-        return kLookupNs * walk_.max_count() * (walk_.passes() == 1 ? sources_.size() : 1);
+        return kLookupNs * (walk_.passes() == 1 ? walk_.max_count() * sources_.size() : total_count(sources_));
     }
 
     Steps compute() override {
@@ -267,7 +272,8 @@ class Combination final : public Precomputation {
         };
         for (std::size_t pass = 0; pass < walk_.passes(); ++pass) {
             for (std::uint64_t from = 0; from < walk_.source(pass).segments(); from += kSegmentsPerStep) {
-                walk_.run(pass, {from, from + kSegmentsPerStep}, take);
+                const Segments part{from, from + kSegmentsPerStep};
+                KEEL_AWAIT(run_part(pass, part, take));
                 if (result) KEEL_AWAIT(result->make_room());
                 co_await kEndOfStep;
             }
@@ -276,8 +282,23 @@ class Combination final : public Precomputation {
     }
 
   private:
+    template <typename Take>
+    Steps run_part(std::size_t pass, Segments part, Take take) {
+        if constexpr (!std::is_same_v<Walk, Union>) {
+            if (const std::size_t lookups = sources_.size() - 1; walk_.passes() == 1 && lookups > kFewLookups) {
+                walk_.source(pass).each([this](const Member& member) { copies_.emplace_back(member.text()); }, part);
+                return look_up_in_steps(copies_, lookups, [this, take](Bytes text) {
+                    if (const Member member{text}; walk_.keeps(member)) take(member);
+                });
+            }
+        }
+        walk_.run(pass, part, take);
+        return {};
+    }
+
     Sources sources_;
     Walk walk_;
+    std::vector<std::string> copies_;
 
   public:
     std::size_t count = 0;
@@ -335,7 +356,7 @@ void put_result(Context& cx, const Key& key, Set& result, Event event) {
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, event);
     } else if (existing != nullptr) {
-        cx.db().erase(key, existing);
+        cx.db().erase(key, existing, cx.keyspace.lazy_overwrite);
         cx.changed(key.text, events::kDel);
     }
 }

@@ -223,7 +223,7 @@ Status bitop(Context& cx) {
         cx.changed(destination.text, events::kSet);
         if (!is_old(op)) replicate_text(cx, destination.text, *stored);
     } else if (existing != nullptr) {
-        cx.db().erase(destination, existing);
+        cx.db().erase(destination, existing, cx.keyspace.lazy_overwrite);
         cx.changed(destination.text, events::kDel);
         cx.effects.replicate_as(cx.db().index(), {"DEL", destination.text});
     }

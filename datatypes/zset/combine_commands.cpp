@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "datatypes/command/precomputation.h"
+#include "datatypes/core/lookups_in_steps.h"
 #include "datatypes/encodings/listpack_index.h"
 #include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
@@ -213,8 +214,21 @@ Steps each_prefetched(const Input& input, const Table<MemberTraits>& table, Memb
     visit_group();
 }
 
+Steps each_with_many_lookups(const Input& input, std::size_t lookups, MemberVisitor visit) {
+    std::vector<std::pair<std::string, double>> members;
+    const auto copy = [&members](Bytes member, double score) { return members.emplace_back(member, score), true; };
+    const auto visit_copy = [visit](const auto& member) { visit(member.first, member.second); };
+    Steps walk = input.each_in_steps(copy);
+    for (bool has_more = true; has_more;) {
+        has_more = walk.step();
+        KEEL_AWAIT(look_up_in_steps(members, lookups, visit_copy));
+        co_await kEndOfStep;
+    }
+}
+
 // input.each_in_steps(visit) for a visitor that looks each member up in the other inputs, in their order.
 Steps each_looked_up_in(const Input& input, std::span<const Input> others, MemberVisitor visit) {
+    if (others.size() > kFewLookups) return each_with_many_lookups(input, others.size(), visit);
     const Table<MemberTraits>* table = others.empty() ? nullptr : others.front().table();
     if (table != nullptr && table->size() > kPrefetchedAbove) return each_prefetched(input, *table, visit);
     return input.each_in_steps(visit);

@@ -25,7 +25,7 @@ void store_result(Context& cx, const Key& key, ZSet&& set, Event event) {
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, event);
     } else if (existing != nullptr) {
-        cx.db().erase(key, existing);
+        cx.db().erase(key, existing, cx.keyspace.lazy_overwrite);
         cx.changed(key.text, events::kDel);
     }
     cx.reply().integer(static_cast<std::int64_t>(size));

@@ -99,7 +99,7 @@ Steps reply_in_steps(Matches matches, bool legacy, Layout arguments, RequestBudg
     KEEL_TRY(path.select(root, matches));
     if (path.is_legacy() && matches.empty()) return kMissingPath;
     std::size_t bytes = 0;
-    for (const Match& match : matches) bytes += memory_of(match.node);
+    for (std::size_t i = 0; i < matches.size() && bytes < kLongReplyBytes; ++i) bytes += memory_of(matches[i].node);
     if (bytes >= kLongReplyBytes && may_slice(cx)) {
         return cx.slicer->reply(cx, ReplyKind::bulk, &entry, [&](SlicedOutput& out) {
             return reply_in_steps(std::move(matches), path.is_legacy(), layout, budget, out);

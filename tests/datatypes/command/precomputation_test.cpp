@@ -52,6 +52,23 @@ TEST_CASE("precomputation: one that is abandoned after any step frees all its me
     }
 }
 
+TEST_CASE("precomputation: a step makes a bounded number of lookups, however many inputs there are") {
+    constexpr int kInputs = 200;
+    constexpr int kMembers = 100;
+    constexpr int kMaxLookupsPerStep = 1000;
+    test::CommandRunner keel;
+    std::string keys;
+    for (int input = 0; input < kInputs; ++input) {
+        keys += fmt::format(" s{}", input);
+        for (int i = 0; i < kMembers; ++i) keel(fmt::format("SADD s{} m{}", input, i));
+    }
+    for (const std::string command :
+         {"SINTERSTORE out", "SDIFFSTORE out", "ZINTERSTORE out 200", "ZDIFFSTORE out 200"}) {
+        INFO(command);
+        CHECK(abandon_after(keel, command + keys, kInputs * kMembers / kMaxLookupsPerStep));
+    }
+}
+
 TEST_CASE("sort in steps: a window gets the items of a complete sort") {
     Random random{60};
     for (int round = 0; round < 60; ++round) {
