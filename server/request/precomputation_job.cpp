@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/unfreed_bytes.h"
 #include "server/metrics/cycle_clock.h"
 
 namespace keel {
@@ -67,7 +68,8 @@ std::shared_ptr<Precomputation> PrecomputationJob::release() {
             *steps = {};
             delete computation;
         };
-        lazy_free.submit(0, free_now, held_bytes + computation->garbage_bytes());
+        const std::uint64_t bytes = held_bytes + computation->garbage_bytes();
+        lazy_free.submit(0, counted_as_unfreed(bytes, free_now), bytes);
     };
     return {computation_.release(), free_later};
 }

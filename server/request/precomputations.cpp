@@ -15,8 +15,6 @@ namespace {
 // Longer than the slices of a reply, because writers of the inputs wait for the whole job.
 constexpr std::int64_t kJobSliceUs = 250;
 constexpr std::int64_t kMaxClientSliceUs = 10'000;
-// The stream has to keep up with a primary that may have nothing else to do.
-constexpr std::int64_t kStreamShare = 4;
 constexpr std::int64_t kMaxStreamSliceUs = 20'000;
 // A readmitted request normally comes in the next iteration. If it is refused, it never does.
 constexpr int kMaxIdleIterations = 16;
@@ -153,11 +151,23 @@ bool Precomputations::must_stream_wait(Session& primary, const Call& call, int d
     if (has_job_for(stream_, primary, cx)) return stream_.is_running();
     clear(stream_);
     PrecomputationInputs inputs{cx};
-    auto computation = plan(primary, cx, inputs, 0);
+    const std::int64_t now_us = server_.clock.steady_us();
+    const auto owed_us = static_cast<std::uint64_t>(std::max<std::int64_t>(catches_up_until_us_ - now_us, 0));
+    auto computation = plan(primary, cx, inputs, 1000 * owed_us);
     if (!computation) return false;
+    stream_started_us_ = server_.settings.debug.slice_delay_us == 0 ? now_us : kNeverUs;
+    server_.sliced_replies.use_value_lane().prolong_pause();
     start(stream_, primary, cx, inputs, std::move(computation));
     static_cast<void>(stream_.job->stop_delaying_writers());
     return true;
+}
+
+// The stream's next commands run at once, for as long as its job got less than its share.
+void Precomputations::let_stream_catch_up() {
+    if (stream_started_us_ == kNeverUs) return;
+    const std::int64_t now_us = server_.clock.steady_us();
+    const auto own_us = static_cast<std::int64_t>(CycleClock::ns(stream_.job->ticks()) / 1000);
+    catches_up_until_us_ = now_us + kStreamShare * (now_us - stream_started_us_ - own_us) - own_us;
 }
 
 void Precomputations::note_request(const Session& session) {
@@ -169,6 +179,7 @@ std::shared_ptr<Precomputation> Precomputations::take(Context& cx) {
     Slot& slot = stream_.belongs_to(session) ? stream_ : client_;
     if (!slot.belongs_to(session) || !slot.job) [[likely]]
         return nullptr;
+    if (&slot == &stream_) let_stream_catch_up();
     std::shared_ptr<Precomputation> result;
     if (!slot.is_running() && slot.job->is_for(cx, [&cx](const Key& key) { return cx.db().peek(key); })) {
         session.sliced_ns = CycleClock::ns(slot.job->ticks());
@@ -192,7 +203,10 @@ void Precomputations::run_slices() {
     const bool is_first = slices_ended_us_ == kNeverUs;
     gaps_us_ = {is_first ? 0 : gaps_us_[1], is_first ? 0 : server_.clock.steady_us() - slices_ended_us_};
     if (client_.session != nullptr) advance(client_, std::min(load_us(), kMaxClientSliceUs));
-    if (stream_.session != nullptr) advance(stream_, std::min(kStreamShare * load_us(), kMaxStreamSliceUs));
+    if (stream_.session != nullptr) {
+        server_.sliced_replies.use_value_lane().prolong_pause();
+        advance(stream_, std::min(kStreamShare * load_us(), kMaxStreamSliceUs));
+    }
     const bool is_delayed = server_.settings.debug.slice_delay_us != 0;
     slices_ended_us_ =
         next_slice_us() <= server_.clock.steady_us() && !is_delayed ? server_.clock.steady_us() : kNeverUs;

@@ -13,6 +13,10 @@
 
 namespace keel {
 
+// The replication stream may take this multiple of the time of a replica's clients. It has to keep up with a primary that may
+// have nothing else to do.
+inline constexpr std::int64_t kStreamShare = 4;
+
 class SliceLane {
   public:
     [[nodiscard]] bool is_free() const { return !is_taken_ && queue_.empty() && idle_iterations_ == 0; }
@@ -20,11 +24,21 @@ class SliceLane {
     [[nodiscard]] bool has_work() const { return !is_taken_ && !is_free(); }
 
     // If it is free, or in a turn.
-    void take() { is_taken_ = true; }
+    void take() {
+        is_taken_ = true;
+        pause_credit_ = 0;
+    }
     // Writers are resumed in the next iteration, and run in the one after it.
     void release(bool has_waiting_writer) {
         is_taken_ = false;
         if (has_waiting_writer) idle_iterations_ = 2;
+    }
+
+    // If a writer has waited for the last command, it gets further iterations: in all, kStreamShare times as many as that took.
+    void prolong_pause() {
+        constexpr int kIterationsAhead = 3;  // enough for the next job of the writer to start
+        for (; idle_iterations_ > 0 && idle_iterations_ < kIterationsAhead && pause_credit_ > 0; --pause_credit_)
+            ++idle_iterations_;
     }
 
     // `turn` may take the lane.
@@ -38,6 +52,7 @@ class SliceLane {
 
     // Once per event-loop iteration.
     void work() {
+        if (is_taken_) pause_credit_ += kStreamShare;
         if (idle_iterations_ > 0) --idle_iterations_;
         if (idle_iterations_ > 0 || is_taken_ || queue_.empty()) return;
         const std::function<void()> turn = std::move(queue_.front().second);
@@ -47,6 +62,7 @@ class SliceLane {
 
   private:
     std::deque<std::pair<std::uint64_t, std::function<void()>>> queue_;
+    std::int64_t pause_credit_ = 0;  // in iterations
     int idle_iterations_ = 0;
     bool is_taken_ = false;
 };

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "conf/settings/observation.h"
+#include "datatypes/keyspace/unfreed_bytes.h"
 #include "protocol/base/memory_meter.h"
 #include "server/server.h"
 
@@ -193,7 +194,8 @@ void SlicedReplies::cancel(std::uint64_t session_id) {
         ++server_.stats.sliced_commands_cancelled;
         const auto garbage = std::make_shared<OutputBuffer>(std::move(take_running(lane)->elements));
         const auto free_reply = [garbage] { garbage->clear(); };
-        server_.lazy_free.submit(0, free_reply, garbage->memory_bytes());
+        const std::uint64_t bytes = garbage->memory_bytes();
+        server_.lazy_free.submit(0, counted_as_unfreed(bytes, free_reply), bytes);
     }
 }
 

@@ -49,7 +49,7 @@ COMMANDS = [
     "ZUNION 2 za sa WITHSCORES", "ZINTER 2 za zb", "ZDIFF 2 zb za WITHSCORES", "ZINTERCARD 2 za sa",
     "SUNIONSTORE out sa sb", "SUNIONSTORE sa sa few integers none sb", "SINTERSTORE out sa sb", "SDIFFSTORE out sa sb",
     "SDIFFSTORE out sa few integers", "SUNION sa sb few", "SINTER sa sb", "SDIFF sa sb", "SINTERCARD 2 sa sb", "SUNIONCARD 2 sa sb",
-    "SDIFFCARD 2 sa sb",
+    "SDIFFCARD 2 sa sb", "SINTERSTORE out sa" + " sb" * 9, "SDIFF sa" + " sb" * 9, "ZINTER 10 sa" + " za" * 9, "ZDIFF 10 sa" + " zb" * 9,
     "ZREMRANGEBYRANK za 100 -100", "ZREMRANGEBYRANK za 0 20000", "ZREMRANGEBYSCORE za 20 +inf", "ZREMRANGEBYLEX zb [m5 (q5",
     "COPY za out REPLACE", "COPY sa out DB 1", "COPY hash out REPLACE", "COPY list out REPLACE", "COPY stream out REPLACE",
     "SORT numbers", "SORT numbers DESC LIMIT 700 3000 STORE out", "SORT sa ALPHA STORE sa", "SORT_RO za ALPHA LIMIT 5 10", "SORT sa",
@@ -270,6 +270,23 @@ def test_a_job_that_reuses_freed_memory_evicts_nothing(start):
         assert (stat(c, "total_sliced_commands"), c("DBSIZE")) == (1, 5)
 
 
+def test_the_scratch_space_of_a_job_moves_nothing_to_the_tier(start):
+    with start(tiers.ROOMY).client() as c:
+        c("EVAL", "for i = 1, 200000 do redis.call('sadd', 's' .. i % 5, 'm' .. i) end", 0)
+        tiers.write(c, range(500))
+        tiers.configure(c, "maxmemory", stat(c, "used_memory") + 2_000_000)
+        for _ in range(10):
+            assert c.pipeline(["SUNIONCARD 5 s0 s1 s2 s3 s4".split(), ["SET", "small", 1]]) == [200_000, "OK"]
+        tiers.wait_until_settled(c)
+        assert (stat(c, "tier_cooled_values"), stat(c, "total_sliced_commands")) == (0, 10)
+
+
+@pytest.mark.parametrize("command", ["SINTERSTORE sa none", "ZINTERSTORE sa 1 none", "ZRANGESTORE sa none 0 -1", "BITOP OR sa none"])
+def test_an_empty_result_frees_the_old_destination_in_the_background(c, command):
+    assert [c(*command.split()), c("EXISTS", "sa")] == [0, 0]
+    wait_for(lambda: stat(c, "lazyfreed_objects") == 1)
+
+
 def test_a_pause_delays_the_commit(server, c):
     with waiting(server, c, "SUNIONSTORE out sa sb") as client:
         assert c("CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
@@ -338,6 +355,30 @@ def test_a_replica_serves_reads_while_it_computes_and_is_promoted_with_the_resul
         wait_for(lambda: stat(r, "total_sliced_commands") == 1, 30)
         assert r.pipeline([["SCARD", "sa"], ["SCARD", "out"], ["REPLICAOF", "NO", "ONE"]]) == [SIZE + 1, 0, "OK"]
         assert r("DEBUG", "DIGEST") == p("DEBUG", "DIGEST")
+
+
+@pytest.mark.parametrize("is_voter", [False, True])
+@pytest.mark.parametrize("read", ["ZINTERCARD 30" + " za zc" * 15, "DEBUG SLEEP 0.1"], ids=["sliced", "blocking"])
+def test_slow_readers_do_not_limit_a_replica_to_one_job_for_each_of_their_commands(start, read, is_voter):
+    rounds = 60
+    source, replica, *_ = voter_group(start) if is_voter else (first := primary(start), replica_of(start, first))
+
+    def count_reads():
+        with replica.client() as reader:
+            return next(count for count in range(1, 10 * rounds)
+                        if reader.pipeline([read.split(), ["GET", "rounds"]])[1] == b"%d" % rounds)
+
+    with source.client() as p:
+        fill_sets(p)
+        assert p.pipeline([["COPY", "za", "zc"], ["ZRANGESTORE", "small", "za", 0, 4999]]) == [1, 5000]
+        together(source, replica)
+        assert call(replica, "CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+        p.pipeline([["ZUNIONSTORE", "out", 1, "small"], ["ZINCRBY", "za", 1, "m1"], ["INCR", "rounds"]] * rounds)
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        readers = [pool.submit(count_reads) for _ in range(2)]
+        assert call(replica, "CLIENT", "UNPAUSE") == "OK"
+        assert sum(reader.result() for reader in readers) < rounds * 2 // 3
+    together(source, replica)
 
 
 def test_in_a_cluster_with_io_threads_and_a_forkless_snapshot(start):
