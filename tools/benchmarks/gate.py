@@ -73,6 +73,8 @@ LONG_COMMANDS: Dict[str, List[Request]] = {
     "COPY, ZREMRANGE": [("COPY", "ranked", "copy", "REPLACE"), ("ZREMRANGEBYRANK", "copy", 10, -10)],
     "DUMP": [("DUMP", "large")],
     "JSON.GET 500 kB": [("JSON.GET", "rows")],
+    "SINTERCARD of 10": [("SINTERCARD", 10, *["members"] * 10)],
+    "DUMP of a series": [("DUMP", "series")],
 }
 LARGE_VALUE_BYTES = 1_000_000
 
