@@ -30,7 +30,7 @@ class ReceiveBuffer {
         const std::size_t needed = size() + read_bytes_;
         if (size() == 0) begin_ = end_ = 0;
         small_reads_ = capacity_ > max_idle_bytes_ && capacity_ > 4 * needed ? small_reads_ + 1 : 0;
-        if (small_reads_ > (capacity_ > kMaxKeptBytes ? 0 : kMaxSmallReads))
+        if (small_reads_ > kMaxSmallReads)
             move_to(needed);
         else if (capacity_ - end_ < read_bytes_)
             move_to(std::max(capacity_, needed + size()));  // at least as much is consumed before the next move
@@ -42,8 +42,6 @@ class ReceiveBuffer {
   private:
     // A stream of large values would otherwise grow a new buffer for each.
     static constexpr std::size_t kMaxSmallReads = 4096;
-    // On an idle link, that many reads take hours.
-    static constexpr std::size_t kMaxKeptBytes = std::size_t{32} << 20;
 
     void move_to(std::size_t capacity) {
         const Bytes kept = bytes();

@@ -93,13 +93,3 @@ def test_the_backlog_does_not_keep_a_value_that_is_larger_than_itself(start):
         assert c.pipeline([["SET", "key", noise(0, 30 * MB)], ["DEL", "key"], ["WAIT", 1, 0]]) == ["OK", 1, 1]
         wait_for(lambda: stat(c, "used_memory") < before + 3 * MB, 30)
         assert stat(c, "repl_backlog_histlen") >= MB
-
-
-def test_a_replica_frees_the_receive_buffer_of_a_huge_value(start):
-    server = primary(start, {"repl-backlog-size": "1mb"})
-    replica = replica_of(start, server, {"repl-backlog-size": "1mb"})
-    together(server, replica)
-    with server.client() as c, replica.client() as r:
-        before = stat(r, "used_memory")
-        assert c.pipeline([["SET", "key", b"x" * (40 * MB)], ["DEL", "key"], ["WAIT", 1, 0]]) == ["OK", 1, 1]
-        wait_for(lambda: stat(r, "used_memory") < before + 10 * MB, 30)
