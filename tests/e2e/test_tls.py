@@ -388,7 +388,8 @@ class Bare:
                     return out
                 self.incoming.write(piece)
                 try:
-                    out += self.tls.read(65536)
+                    while record := self.tls.read(65536):
+                        out += record
                 except (ssl.SSLError, ssl.SSLWantReadError):
                     pass
         except ConnectionResetError:
