@@ -107,6 +107,7 @@ bool ClientSet::wait(int most_ms) {
 
 std::size_t ClientSet::turn(std::int64_t now_ms) {
     budget_.set_now(now_ms);
+    stats_.loop.clients_us = 0;
     const std::size_t sent = offload_.has_threads() ? completions_.collect() : 0;
     const std::size_t returned = completions_.received_jobs();
     const std::span<const epoll_event> ready = sockets_.take_ready();
@@ -131,6 +132,7 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
 
     const std::uint64_t took = CycleClock::ns(CycleClock::ticks() - started);
     const std::uint64_t executed = stats_.loop.execute_ns + stats_.loop.record_ns - executed_before;
+    stats_.loop.clients_us = static_cast<std::int64_t>(took / 1000);
     stats_.loop.read_ns += took > executed ? took - executed : 0;
     if (stats_.parse_passes != passes_before) ++stats_.loop.cycles_with_input;
     return served + ready.size() + returned + sent;

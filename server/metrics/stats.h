@@ -43,6 +43,7 @@ struct LoopTimes {
     std::uint64_t cycles = 0;
     std::uint64_t cycles_with_input = 0;
     std::uint64_t read_ns = 0;     // receiving, parsing, looking up, gates
+    std::int64_t clients_us = 0;  // for the requests of clients, in the current iteration only
     std::uint64_t execute_ns = 0;  // running commands
     std::uint64_t record_ns = 0;   // telling others what commands changed
     std::uint64_t write_ns = 0;    // sending

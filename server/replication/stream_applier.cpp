@@ -16,6 +16,8 @@
 #include "server/core/executor.h"
 #include "server/core/key_gate.h"
 #include "server/core/role.h"
+#include "server/core/stream_share.h"
+#include "server/metrics/stats.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
 #include "server/session/pause.h"
@@ -175,8 +177,6 @@ std::uint64_t StreamApplier::queued_bytes() const {
 
 bool StreamApplier::work() {
     constexpr std::int64_t kSliceUs = 2000;
-    // About as much as the link applies in an iteration, or the queue would never drain beside slow readers.
-    constexpr std::size_t kMinSliceBytes = std::size_t{32} * 1024;
     if (mode_ == Mode::direct) [[likely]] {
         if (wait_ == StreamWait::none) [[likely]]
             return false;
@@ -191,12 +191,12 @@ bool StreamApplier::work() {
         mode_ = Mode::queueing;
         return true;
     }
-    const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
-    const std::uint64_t bytes_before = queue_.memory_bytes();
+    const std::int64_t until_us =
+        deps_.clock.steady_us() + std::max(kSliceUs, stream_share_us(deps_.stats.loop.clients_us));
     while (!queue_.empty()) {
         if (is_still_delayed() || must_first_wait()) return false;
         apply_first();
-        if (deps_.clock.steady_us() >= until_us && bytes_before - queue_.memory_bytes() >= kMinSliceBytes) return true;
+        if (deps_.clock.steady_us() >= until_us) return true;
     }
     mode_ = Mode::direct;
     deps_.replicator.node().link().acknowledge();  // for WAIT

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conf/settings/observation.h"
+#include "server/core/stream_share.h"
 #include "server/request/precomputation_job.h"
 #include "server/server.h"
 
@@ -15,7 +16,6 @@ namespace {
 // Longer than the slices of a reply, because writers of the inputs wait for the whole job.
 constexpr std::int64_t kJobSliceUs = 250;
 constexpr std::int64_t kMaxClientSliceUs = 10'000;
-constexpr std::int64_t kMaxStreamSliceUs = 20'000;
 // A readmitted request normally comes in the next iteration. If it is refused, it never does.
 constexpr int kMaxIdleIterations = 16;
 // For a request that has to wait for something else.
@@ -151,23 +151,20 @@ bool Precomputations::must_stream_wait(Session& primary, const Call& call, int d
     if (has_job_for(stream_, primary, cx)) return stream_.is_running();
     clear(stream_);
     PrecomputationInputs inputs{cx};
-    const std::int64_t now_us = server_.clock.steady_us();
-    const auto owed_us = static_cast<std::uint64_t>(std::max<std::int64_t>(catches_up_until_us_ - now_us, 0));
-    auto computation = plan(primary, cx, inputs, 1000 * owed_us);
+    auto computation = plan(primary, cx, inputs, 1000 * static_cast<std::uint64_t>(stream_time_left_us()));
     if (!computation) return false;
-    stream_started_us_ = server_.settings.debug.slice_delay_us == 0 ? now_us : kNeverUs;
     server_.sliced_replies.use_value_lane().prolong_pause();
     start(stream_, primary, cx, inputs, std::move(computation));
     static_cast<void>(stream_.job->stop_delaying_writers());
     return true;
 }
 
-// The stream's next commands run at once, for as long as its job got less than its share.
-void Precomputations::let_stream_catch_up() {
-    if (stream_started_us_ == kNeverUs) return;
+// Of the share that the clients' commands of this iteration have earned it.
+std::int64_t Precomputations::stream_time_left_us() {
+    if (server_.settings.debug.slice_delay_us != 0) return 0;
     const std::int64_t now_us = server_.clock.steady_us();
-    const auto own_us = static_cast<std::int64_t>(CycleClock::ns(stream_.job->ticks()) / 1000);
-    catches_up_until_us_ = now_us + kStreamShare * (now_us - stream_started_us_ - own_us) - own_us;
+    if (stream_until_us_ == 0) stream_until_us_ = now_us + stream_share_us(server_.stats.loop.clients_us);
+    return std::max<std::int64_t>(stream_until_us_ - now_us, 0);
 }
 
 void Precomputations::note_request(const Session& session) {
@@ -179,7 +176,6 @@ std::shared_ptr<Precomputation> Precomputations::take(Context& cx) {
     Slot& slot = stream_.belongs_to(session) ? stream_ : client_;
     if (!slot.belongs_to(session) || !slot.job) [[likely]]
         return nullptr;
-    if (&slot == &stream_) let_stream_catch_up();
     std::shared_ptr<Precomputation> result;
     if (!slot.is_running() && slot.job->is_for(cx, [&cx](const Key& key) { return cx.db().peek(key); })) {
         session.sliced_ns = CycleClock::ns(slot.job->ticks());
@@ -205,7 +201,7 @@ void Precomputations::run_slices() {
     if (client_.session != nullptr) advance(client_, std::min(load_us(), kMaxClientSliceUs));
     if (stream_.session != nullptr) {
         server_.sliced_replies.use_value_lane().prolong_pause();
-        advance(stream_, std::min(kStreamShare * load_us(), kMaxStreamSliceUs));
+        advance(stream_, std::max(stream_share_us(load_us()), stream_time_left_us()));
     }
     const bool is_delayed = server_.settings.debug.slice_delay_us != 0;
     slices_ended_us_ =

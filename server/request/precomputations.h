@@ -10,7 +10,7 @@
 // At once, a command would get all its time in one event-loop iteration, however busy the server is. So under load a slice
 // grows with the time that other work takes in an iteration. Otherwise a replica with many readers would fall behind.
 // Slow readers must not limit the stream to one job for each of their commands either. After one that pinned a key, the lane
-// pauses for the stream's jobs. After one that blocked the event loop, the stream's backlog runs at once.
+// pauses for the stream's jobs. After one that blocked the event loop, commands that fit into the stream's share run at once.
 //
 // Invariants:
 //   1. The request has not started before its handler runs, and that runs once. So it is atomic, and passes every check at
@@ -54,10 +54,11 @@ class Precomputations final : public PrecomputedResults {
     void note_request(const Session& session);
     [[nodiscard]] std::shared_ptr<Precomputation> take(Context& cx) override;
 
+    // Once per event-loop iteration, after the clients and the stream.
     void work() {
-        catches_up_until_us_ = 0;
         if (client_.session != nullptr || stream_.session != nullptr) [[unlikely]]
             run_slices();
+        stream_until_us_ = 0;
     }
     // When work() has to be called next, by the steady clock.
     [[nodiscard]] std::int64_t next_work_us() const {
@@ -92,7 +93,7 @@ class Precomputations final : public PrecomputedResults {
     void start(Slot& slot, Session& session, Context& cx, const PrecomputationInputs& inputs,
                std::unique_ptr<Precomputation> computation);
     void invite(std::uint64_t session_id);
-    void let_stream_catch_up();
+    [[nodiscard]] std::int64_t stream_time_left_us();
     void run_slices();
     // The time of other work in an iteration. A single slow one does not count.
     [[nodiscard]] std::int64_t load_us() const { return std::min(gaps_us_[0], gaps_us_[1]); }
@@ -106,10 +107,9 @@ class Precomputations final : public PrecomputedResults {
     Slot client_;
     Slot stream_;
     KeyList keys_;
-    std::array<std::int64_t, 2> gaps_us_{};      // between the latest slices
-    std::int64_t slices_ended_us_ = kNeverUs;    // kNeverUs: the event loop may have slept since
-    std::int64_t stream_started_us_ = kNeverUs;  // of its job; kNeverUs with slice-delay
-    std::int64_t catches_up_until_us_ = 0;       // holds for this iteration only
+    std::array<std::int64_t, 2> gaps_us_{};    // between the latest slices
+    std::int64_t slices_ended_us_ = kNeverUs;  // kNeverUs: the event loop may have slept since
+    std::int64_t stream_until_us_ = 0;         // 0: the stream has not used its share of this iteration
 };
 
 }  // namespace keel

@@ -11,11 +11,9 @@
 #include <functional>
 #include <utility>
 
-namespace keel {
+#include "server/core/stream_share.h"
 
-// The replication stream may take this multiple of the time of a replica's clients. It has to keep up with a primary that may
-// have nothing else to do.
-inline constexpr std::int64_t kStreamShare = 4;
+namespace keel {
 
 class SliceLane {
   public:

@@ -358,8 +358,9 @@ def test_a_replica_serves_reads_while_it_computes_and_is_promoted_with_the_resul
 
 
 @pytest.mark.parametrize("is_voter", [False, True])
-@pytest.mark.parametrize("read", ["ZINTERCARD 30" + " za zc" * 15, "DEBUG SLEEP 0.1"], ids=["sliced", "blocking"])
-def test_slow_readers_do_not_limit_a_replica_to_one_job_for_each_of_their_commands(start, read, is_voter):
+@pytest.mark.parametrize("read, reads_per_job", [("ZINTERCARD 30" + " za zc" * 15, 1), ("DEBUG SLEEP 0.1", 3)], ids=["sliced", "blocking"])
+def test_slow_readers_do_not_starve_the_jobs_of_the_replication_stream(start, read, reads_per_job, is_voter):
+    """Without its share, a job waits for one sliced read, or takes several iterations with two blocking reads each."""
     rounds = 60
     source, replica, *_ = voter_group(start) if is_voter else (first := primary(start), replica_of(start, first))
 
@@ -377,8 +378,22 @@ def test_slow_readers_do_not_limit_a_replica_to_one_job_for_each_of_their_comman
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         readers = [pool.submit(count_reads) for _ in range(2)]
         assert call(replica, "CLIENT", "UNPAUSE") == "OK"
-        assert sum(reader.result() for reader in readers) < rounds * 2 // 3
+        assert sum(reader.result() for reader in readers) < rounds * reads_per_job
     together(source, replica)
+
+
+def test_a_voter_does_not_apply_a_backlog_of_slow_commands_in_one_iteration(start):
+    source, voter, _ = voter_group(start)
+    with source.client() as p, voter.client() as v, voter.client() as subscriber:
+        fill_sets(p)
+        together(source, voter)
+        subscriber("SUBSCRIBE", "progress")
+        assert v("CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+        for _ in range(20):
+            p.pipeline([["ZRANGESTORE", "out", "za", 0, -1], ["PUBLISH", "progress", 1]])
+        assert v.pipeline([["CONFIG", "RESETSTAT"], ["CLIENT", "UNPAUSE"]]) == ["OK", "OK"]
+        assert [subscriber.read()[0] for _ in range(20)] == [b"message"] * 20
+        assert stat(v, "total_writes_processed") > 6  # the subscriber gets one write per iteration
 
 
 def test_in_a_cluster_with_io_threads_and_a_forkless_snapshot(start):
