@@ -12,7 +12,7 @@ import clusters
 import namespaces
 import tiers
 from group import call, primary, replica_of, restarted, together
-from keel import info_of, keel_only, wait_for
+from keel import SANITIZED, info_of, keel_only, wait_for
 from levels import voter_group
 from resp import Push
 from slicing import HOLD_US, at_once, set_delay, stat
@@ -277,6 +277,8 @@ def test_the_scratch_space_of_a_job_moves_nothing_to_the_tier(start):
         tiers.configure(c, "maxmemory", stat(c, "used_memory") + 2_000_000)
         for _ in range(10):
             assert c.pipeline(["SUNIONCARD 5 s0 s1 s2 s3 s4".split(), ["SET", "small", 1]]) == [200_000, "OK"]
+            if SANITIZED:  # without jemalloc, MemoryMeter subtracts what the background thread frees during the next job
+                wait_for(lambda: stat(c, "used_memory") < stat(c, "maxmemory") - 1_500_000, 60)
         tiers.wait_until_settled(c)
         assert (stat(c, "tier_cooled_values"), stat(c, "total_sliced_commands")) == (0, 10)
 
