@@ -309,7 +309,7 @@ std::string notify_text(std::uint32_t flags) {
     const bool all = (flags & kNotifyAll) == kNotifyAll;
     if (all) out += 'A';
     for (const auto& [letter, bits] : kEventClasses) {
-        const bool covered = all && (bits & (kNotifyAll | kNotifyArray)) != 0;
+        const bool covered = all && (bits & kNotifyAll) != 0;
         if ((flags & bits) != 0 && !covered) out += letter;
     }
     return out;

@@ -37,8 +37,8 @@ namespace fs = std::filesystem;
 constexpr std::array<std::string_view, 10> kFolders = {"protocol", "conf",    "datatypes", "persistence", "replication",
                                                        "sentinel", "cluster", "server",    "tools",       "tests"};
 constexpr std::array<std::string_view, 4> kDatatypesOrder = {"encodings", "core", "keyspace", "command"};
-constexpr std::array<std::string_view, 7> kExtensionTypes = {"json",      "timeseries", "bloom",  "cuckoo",
-                                                             "count_min", "top_k",      "tdigest"};
+constexpr std::array<std::string_view, 9> kExtensionTypes = {"json",  "timeseries", "bloom",      "cuckoo", "count_min",
+                                                             "top_k", "tdigest",    "vector_set", "array"};
 
 // The directories of server/, lowest first. Those in one string may not include each other. Files directly in server/ are
 // the wiring, and may include all of them.

@@ -30,10 +30,10 @@ enum NotifyFlag : std::uint32_t {
     kNotifySubkeyspaceEvent = 1U << 17,  // V
     kNotifyOverwritten = 1U << 18,       // o, not in A
     kNotifyTypeChanged = 1U << 19,       // c, not in A
-    kNotifyArray = 1U << 20,             // a: never published, as keel has no array type
+    kNotifyArray = 1U << 20,             // a
     kNotifySubkeys = kNotifySubkeyspace | kNotifySubkeyevent | kNotifySubkeyspaceItem | kNotifySubkeyspaceEvent,
     kNotifyAll = kNotifyGeneric | kNotifyString | kNotifyList | kNotifySet | kNotifyHash | kNotifyZset |
-                 kNotifyExpired | kNotifyEvicted | kNotifyStream | kNotifyModule  // A
+                 kNotifyExpired | kNotifyEvicted | kNotifyStream | kNotifyModule | kNotifyArray  // A
 };
 
 struct Notifications {

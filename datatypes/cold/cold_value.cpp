@@ -50,18 +50,22 @@ std::uint64_t defragment(Entry& entry, std::uint64_t /*cursor*/) {
     return 0;
 }
 
+// The smallest size of its class; 0 for an extension type.
+std::size_t min_count(const ValueRef& value) {
+    return value.form == kExtensionCode ? 0 : std::size_t{1} << (View{value.payload}.traits() & kMaxSizeClass) >> 1;
+}
+
 }  // namespace
 
-unsigned make_traits(unsigned size_class, bool is_large) {
-    return std::min(size_class, kMaxSizeClass) | (is_large ? kLargeTrait : 0);
+unsigned make_traits(Type type, unsigned size_class, bool is_large) {
+    const unsigned low_bits = is_extension(type) ? extension_form(type) : std::min(size_class, kMaxSizeClass);
+    return low_bits | (is_large ? kLargeTrait : 0);
 }
 
 unsigned View::traits() const {
     const auto bits = static_cast<unsigned>(is_on_disk() ? word_ >> 1 : blob_at(word_)->size_and_traits);
     return bits & (kLargeTrait | kMaxSizeClass);
 }
-
-unsigned View::size_class() const { return traits() & kMaxSizeClass; }
 
 bool View::is_large() const { return (traits() & kLargeTrait) != 0; }
 
@@ -127,6 +131,7 @@ Ref Ref::on_disk(Location location, unsigned traits) {
 }
 
 ValueRef Ref::make_value(Type original) const {
+    KEEL_CHECK(!is_extension(original) || (traits() & kMaxSizeClass) == extension_form(original));
     Usage::Total& total = total_of(*this);
     ++total.keys;
     if (is_large()) ++usage.large_keys;
@@ -134,7 +139,7 @@ ValueRef Ref::make_value(Type original) const {
     if (is_on_disk()) usage.segment(location().segment()).live_bytes += location().bytes;
     Ref owned{*this};
     return {.type = Type::cold,
-            .form = static_cast<std::uint8_t>(original),
+            .form = is_extension(original) ? std::uint8_t{kExtensionCode} : static_cast<std::uint8_t>(original),
             .payload = reinterpret_cast<void*>(std::exchange(owned.word_, 0))};  // NOLINT(performance-no-int-to-ptr)
 }
 
@@ -161,8 +166,11 @@ const TypeOps kOps{
     .tag = nullptr,
     .save = nullptr,
     .load = nullptr,
-    // The smallest size of its class.
-    .count = [](const ValueRef& value) { return std::size_t{1} << View{value.payload}.size_class() >> 1; },
+    .count = min_count,
 };
 
 }  // namespace keel::cold
+
+keel::Type keel::cold_extension_type(const void* payload) noexcept {
+    return static_cast<Type>(kFirstExtension + (cold::View{payload}.traits() & cold::kMaxSizeClass));
+}

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A value that the tier has serialized. Its entry has Type::cold, the original type as its form, and one word of payload:
+// A value that the tier has serialized. Its entry has Type::cold, the original type code as its form, and a word of payload:
 //
 //     in memory   pointer to a blob:  | references u32 | size u24 | traits u8 | size u64, if the u24 is all ones | envelope |
 //     on disk     | offset / 16, 40 bits | length / 16, 17 bits | traits, 6 bits | 1 |
-//     traits      | is large, 1 bit | size class, 5 bits |
+//     traits      | is large, 1 bit | size class, or which extension type, 5 bits |
 //
-// The envelope starts with its codec (persistence/tier/codec.h). The size class is that of INFO keysizes. A length of all
-// ones stands for SegmentUsage::run_bytes.
+// The envelope starts with its codec (persistence/tier/codec.h). The size class is that of INFO keysizes, which omits
+// the extension types. A length of all ones stands for SegmentUsage::run_bytes.
 //
 // Invariant: while an entry or a Ref holds a payload, its bytes do not change and its address is not reused. So a key
 // still has the value that a Ref was taken from exactly if the payloads are equal.
@@ -28,7 +28,7 @@ inline constexpr std::uint8_t kUncompressedCodec = 0;
 // A value that takes more memory is large: the event loop neither serializes nor loads it at once.
 inline constexpr std::size_t kMaxSmallValueBytes = std::size_t{1} << 20;
 
-[[nodiscard]] unsigned make_traits(unsigned size_class, bool is_large);
+[[nodiscard]] unsigned make_traits(Type type, unsigned size_class, bool is_large);
 
 struct Location {
     std::uint64_t offset;
@@ -47,7 +47,6 @@ class View {
     [[nodiscard]] bool is_on_disk() const { return (word_ & 1) != 0; }
     // What stays the same in all forms of the value.
     [[nodiscard]] unsigned traits() const;
-    [[nodiscard]] unsigned size_class() const;
     [[nodiscard]] bool is_large() const;
     // Loading it takes too long for the event loop: see Store::prefetch().
     [[nodiscard]] bool needs_prefetch() const { return is_on_disk() || is_large(); }

@@ -72,6 +72,7 @@ constexpr std::array kCategoryNames = std::to_array<Named<Category>>({
     {Category::cms, "cms"},
     {Category::topk, "topk"},
     {Category::tdigest, "tdigest"},
+    {Category::array, "array"},
 });
 
 constexpr std::array kCategories = [] {
@@ -94,10 +95,10 @@ constexpr std::array kUseNames = std::to_array<Named<Use>>({
     {Use::variable_flags, "variable_flags"},
 });
 
-constexpr std::array<Bytes, 24> kGroupNames = {
+constexpr std::array<Bytes, 26> kGroupNames = {
     "generic", "string",    "list",        "set",     "sorted-set", "hash", "pubsub", "transactions", "connection",
     "server",  "scripting", "hyperloglog", "cluster", "sentinel",   "geo",  "stream", "bitmap",
-    "json",    "timeseries", "bf", "cf", "cms", "topk", "tdigest",
+    "json",    "timeseries", "bf", "cf", "cms", "topk", "tdigest", "vector_set", "array",
 };
 
 // Categories that follow from the flags, as Redis derives them.

@@ -158,6 +158,7 @@ enum class Category : std::uint32_t {
     cms = 1U << 25,
     topk = 1U << 26,
     tdigest = 1U << 27,
+    array = 1U << 28,
 };
 constexpr Category operator|(Category a, Category b) {
     return static_cast<Category>(static_cast<std::uint32_t>(a) | static_cast<std::uint32_t>(b));
@@ -191,6 +192,8 @@ enum class Group : std::uint8_t {
     cms,
     topk,
     tdigest,
+    vector_set,
+    array,
 };
 
 // What a command does with a key. The first four say how the value is opened, the next four what happens to the

@@ -5,7 +5,7 @@
 //
 // A dialect says which of them a reader of ours may be given. Redis 7.0 is the common ground: every later Redis and
 // every Valkey reads it. It lacks hash field TTLs (Redis and Valkey have different formats for them), the active times
-// of stream consumers (7.2), IDMP records (Redis 8.6) and entries released by XNACK (Redis 8.8).
+// of stream consumers (7.2), IDMP records (Redis 8.6), and arrays and entries released by XNACK (Redis 8.8).
 //
 // Sources: the published format of Redis 2.6 to 8.8 and Valkey 7.2 to 9.1 (their rdb.h). Tag 22 means one thing in
 // files of Redis (a release candidate of 7.4) and another in those of Valkey 9.
@@ -47,7 +47,7 @@ enum class RdbTag : std::uint8_t {
     hash_listpack_timed = 25,
     stream4 = 26,  // version 13: and ids of messages that must not come twice
     stream5 = 27,  // version 14: and entries that were given back
-    array = 28,    // of Redis 8.8: not here
+    array = 28,    // version 14
     gcra = 33,     // the last that is known by name
 };
 
@@ -79,6 +79,7 @@ constexpr std::optional<Type> type_of(RdbTag tag) {
         case RdbTag::stream3:
         case RdbTag::stream4:
         case RdbTag::stream5: return Type::stream;
+        case RdbTag::array: return Type::array;
         default: return std::nullopt;
     }
 }
@@ -92,6 +93,7 @@ struct RdbDialect {
     bool consumer_times = false;  // tag 21
     bool producers = false;       // tag 26
     bool released = false;        // tag 27
+    bool arrays = false;          // tag 28
     FieldDeadlines field_deadlines = FieldDeadlines::refused;
     bool valkey_magic = false;  // a file begins with "VALKEY"
 };
@@ -110,6 +112,7 @@ inline constexpr RdbDialect kRedis88{.version = 14,
                                      .consumer_times = true,
                                      .producers = true,
                                      .released = true,
+                                     .arrays = true,
                                      .field_deadlines = RdbDialect::FieldDeadlines::redis};
 inline constexpr RdbDialect kValkey9{.version = 80,
                                      .set_listpack = true,

@@ -7,7 +7,7 @@
 //       |          |        `- bit 7: has a deadline; bits 0-6: key length, 126: a u16 follows, 127: a u32 follows
 //       |          `- seconds of last access (LRU), or minutes and a counter (LFU): see age.h
 //       `- bits 0-2: Type; bit 3: belongs to the age; high half: form
-//          Type code 5 is an extension type, which the form identifies. Code 7 is a cold value, likewise.
+//          Type code 5 is an extension type, which the form identifies. Code 7 is a cold value: see cold_value.h.
 //
 //     value, for strings:   text and edited: | length u8 (255: a u16 follows) | bytes |
 //                           integers:        1, 2, 3, 4, 6 or 8 bytes, little-endian, signed
@@ -76,7 +76,10 @@ class Entry {
     [[nodiscard]] bool is_string() const noexcept { return (byte(0) & 7) == 0; }
     [[nodiscard]] bool is_cold() const noexcept { return (byte(0) & 7) == static_cast<unsigned>(Type::cold); }
     // The type that clients see, also while the value is cold.
-    [[nodiscard]] Type logical_type() const noexcept { return is_cold() ? static_cast<Type>(form()) : type(); }
+    [[nodiscard]] Type logical_type() const noexcept {
+        if (!is_cold()) return type();
+        return form() == kExtensionCode ? cold_extension_type(payload()) : static_cast<Type>(form());
+    }
 
     // 25 bits; the highest is the one in `kind`.
     [[nodiscard]] std::uint32_t age() const noexcept {
@@ -144,7 +147,6 @@ class Entry {
     Entry& operator=(const Entry&) = delete;
 
   private:
-    static constexpr unsigned kExtensionCode = 5;
     static constexpr std::uint32_t kAgeBit = 8;
     static constexpr std::uint32_t kEditedBit = static_cast<std::uint32_t>(StringForm::edited) << 4;
     static constexpr std::uint8_t kHasDeadline = 128;

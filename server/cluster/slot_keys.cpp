@@ -15,8 +15,7 @@ namespace {
 // For a cold value, a lower bound that needs no read: of a string, at least half its length.
 std::size_t bytes_when_hot(const Entry& entry) {
     if (!entry.is_cold()) return estimated_bytes(entry.value());
-    const std::size_t elements = is_extension(entry.logical_type()) ? 0 : cold::kOps.count(entry.value());
-    return std::max(cold::View{entry.payload()}.stored_bytes(), elements);
+    return std::max(cold::View{entry.payload()}.stored_bytes(), cold::kOps.count(entry.value()));
 }
 }  // namespace
 

@@ -62,7 +62,7 @@ bool Cooler::cool(Database& db, Entry& entry) {
     if (!settings.allows_value(bytes)) return false;
     const bool is_large = bytes > cold::kMaxSmallValueBytes;
     const std::size_t size = entry.is_string() ? string::length(entry) : ops.count(value);
-    const unsigned traits = cold::make_traits(static_cast<unsigned>(KeySizes::class_of(size)), is_large);
+    const unsigned traits = cold::make_traits(value.type, static_cast<unsigned>(KeySizes::class_of(size)), is_large);
     if (is_large) {
         large_.start(db, entry, traits);
         return true;
