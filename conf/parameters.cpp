@@ -20,6 +20,7 @@ const std::vector<Parameter>& parameters() {
         add_cluster_rows(rows);
         add_observation_rows(rows);
         add_filter_rows(rows);
+        add_search_rows(rows);
         add_timeseries_rows(rows);
         add_foreign_rows(rows);
         std::sort(rows.begin(), rows.end(), [](const auto& a, const auto& b) { return a.name() < b.name(); });

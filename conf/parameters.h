@@ -36,6 +36,7 @@ void add_replication_rows(Rows& rows);
 void add_cluster_rows(Rows& rows);
 void add_observation_rows(Rows& rows);
 void add_filter_rows(Rows& rows);
+void add_search_rows(Rows& rows);
 void add_timeseries_rows(Rows& rows);
 void add_tier_rows(Rows& rows);
 void add_store_rows(Rows& rows);

@@ -114,8 +114,6 @@ void add_newer(Rows& rows) {
                           kHidden, "Keys expire on time, wherever a command runs."));
     rows.push_back(integer("lookahead", theirs<&Foreign::lookahead>, {1, kMaxInt}, ParameterFlag::ignored,
                            "The prefetch batch size is fixed."));
-    rows.push_back(yes_no("vset-force-single-threaded-execution", theirs<&Foreign::vset_single_threaded>,
-                          ParameterFlag::ignored, "keel has no vector sets."));
 }
 
 }  // namespace

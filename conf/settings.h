@@ -31,6 +31,7 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
+#include "conf/settings/search.h"
 #include "conf/settings/snapshot.h"
 #include "conf/settings/stores.h"
 #include "conf/settings/tier.h"
@@ -49,6 +50,7 @@ struct Settings {
     Memory memory;
     Encodings encodings;
     FilterSettings filters;
+    SearchSettings search;
     TimeSeriesSettings timeseries;
     TierSettings tier;
     BackingStoreSettings stores;

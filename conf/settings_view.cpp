@@ -15,6 +15,7 @@ SettingsView::SettingsView(const Settings& settings)
       memory(settings.memory),
       encodings(settings.encodings),
       filters(settings.filters),
+      search(settings.search),
       timeseries(settings.timeseries),
       tier(settings.tier),
       stores(settings.stores),

@@ -19,6 +19,7 @@ struct Acl;
 struct Memory;
 struct Encodings;
 struct FilterSettings;
+struct SearchSettings;
 struct TierSettings;
 struct TimeSeriesSettings;
 struct Snapshot;
@@ -48,6 +49,7 @@ struct SettingsView {
     const Memory& memory;
     const Encodings& encodings;
     const FilterSettings& filters;
+    const SearchSettings& search;
     const TimeSeriesSettings& timeseries;
     const TierSettings& tier;
     const BackingStoreSettings& stores;

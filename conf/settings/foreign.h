@@ -30,7 +30,6 @@ struct Foreign {
     std::uint64_t rdma_rx_bytes = 1 << 20;
     // Redis 8.4 to 8.10.
     std::int32_t lookahead = 16;
-    bool vset_single_threaded = false;
     std::uint64_t aof_load_corrupt_tail_max_bytes = 0;
     std::string backup_folder = "backupdir", preload_file;
     std::uint64_t backup_sealed_ttl_s = 0;

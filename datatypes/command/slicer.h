@@ -9,6 +9,11 @@
 //
 // The steps may read the value of `entry`, which is pinned, or whatever a PointInTimeScan of their own shows them. The first
 // step runs before reply() returns. They must keep no reference to the Context or to the arguments.
+//
+// They can pass a part of their work to a worker thread, and are resumed when it is done:
+//
+//     out.worker_steps = search(index, results);
+//     co_await kEndOfStep;
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -26,6 +31,7 @@ enum class ReplyKind : std::uint8_t { array, map, set, bulk };
 struct SlicedOutput {
     Reply& reply;            // for the elements, or the raw bytes of a bulk string; the header is added at the end
     std::size_t length = 0;  // of the aggregate; a map counts pairs, and a bulk string bytes
+    Steps worker_steps{};    // they may use only the pinned value and their own data, and not the small heap
 
     void append_to_bulk(Bytes bytes) {
         reply.raw(bytes);

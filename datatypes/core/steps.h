@@ -46,6 +46,7 @@ class [[nodiscard]] Steps {
         if (handle_) handle_.destroy();
     }
 
+    [[nodiscard]] bool has_ended() const { return !handle_; }
     // Runs the next step. Returns false if the computation has ended.
     bool step() {
         if (!handle_) return false;

@@ -49,7 +49,7 @@ struct ThreadCounters {
         return static_cast<std::int64_t>(__atomic_load_n(of_allocated, __ATOMIC_RELAXED) - gone);
     }
 };
-constexpr std::size_t kMostThreads = 320;  // 256 for input and output, and a few helpers
+constexpr std::size_t kMostThreads = 384;  // 256 for input and output, 64 query workers, and a few helpers
 std::mutex g_registering;  // guards who has which place
 std::array<ThreadCounters, kMostThreads> g_threads;
 std::atomic<std::size_t> g_places{0};          // that were ever taken

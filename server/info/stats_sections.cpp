@@ -60,6 +60,7 @@ void write_forks(const Server& server, MetricSink& out) {
     out.field("total_fork_failures", server.source.fork_failures());
     out.field("total_sliced_commands", server.stats.sliced_commands);
     out.field("total_sliced_commands_cancelled", server.stats.sliced_commands_cancelled);
+    out.field("total_worker_queries", server.stats.worker_queries);
     out.field("total_write_delays", server.stats.write_delays);
     out.field("total_forced_reads", server.keyspace.views.forced_reads);
 }

@@ -86,6 +86,7 @@ struct Stats {
     std::uint64_t evicted_clients = 0;
     std::uint64_t sliced_commands = 0;
     std::uint64_t sliced_commands_cancelled = 0;
+    std::uint64_t worker_queries = 0;
     std::uint64_t write_delays = 0;
     std::uint64_t output_limit_disconnections = 0;
     std::uint64_t query_limit_disconnections = 0;

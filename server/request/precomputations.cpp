@@ -128,7 +128,8 @@ Result<Ran> Precomputations::admit(Session& session, const Call& call) {
         lane.take();
         client_.has_lane = true;
     } else {
-        lane.enqueue(session.id, [this, id = session.id] { invite(id); });
+        lane.enqueue(
+            session.id, [this, id = session.id] { invite(id); }, call.command->is(Flag::write));
     }
     server_.waiters.defer(session, WaitReason::precomputation);
     return Ran::parked;

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// SliceLane: lets sliced commands run one at a time, in the order of their arrival.
+// SliceLane: lets sliced commands run one at a time, in the order of their arrival. A command that continues on a worker
+// is detached: it still holds its pin, but the next one may start.
 //
 // Invariant: if a writer has waited for a command, the next one does not start until that writer has had its turn.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -19,18 +21,26 @@ class SliceLane {
   public:
     [[nodiscard]] bool is_free() const { return !is_taken_ && queue_.empty() && idle_iterations_ == 0; }
     // Whether work() has something to do.
-    [[nodiscard]] bool has_work() const { return !is_taken_ && !is_free(); }
+    [[nodiscard]] bool has_work() const { return !is_taken_ && !is_free() && !is_draining(); }
 
     // If it is free, or in a turn.
     void take() {
         is_taken_ = true;
         pause_credit_ = 0;
     }
-    // Writers are resumed in the next iteration, and run in the one after it.
     void release(bool has_waiting_writer) {
         is_taken_ = false;
-        if (has_waiting_writer) idle_iterations_ = 2;
+        if (has_waiting_writer) pause_for_writer();
     }
+    // The pause begins when all commands have ended. Writers are resumed in the next iteration, and run in the one after it.
+    void pause_for_writer() { idle_iterations_ = std::max(idle_iterations_, 2); }
+
+    // Instead of release().
+    void detach() {
+        is_taken_ = false;
+        ++detached_;
+    }
+    void end_detached() { --detached_; }
 
     // If a writer has waited for the last command, it gets further iterations: in all, kStreamShare times as many as that took.
     void prolong_pause() {
@@ -39,29 +49,41 @@ class SliceLane {
             ++idle_iterations_;
     }
 
-    // `turn` may take the lane.
-    void enqueue(std::uint64_t session_id, std::function<void()> turn) {
-        queue_.emplace_back(session_id, std::move(turn));
+    // `turn` may take the lane. That of a write waits for the detached commands, whose pins could make it miss every turn.
+    void enqueue(std::uint64_t session_id, std::function<void()> turn, bool is_write = false) {
+        queue_.push_back({session_id, std::move(turn), is_write});
     }
     // Returns how many turns the session had queued.
     std::size_t cancel(std::uint64_t session_id) {
-        return std::erase_if(queue_, [session_id](const auto& queued) { return queued.first == session_id; });
+        return std::erase_if(queue_, [session_id](const auto& queued) { return queued.session_id == session_id; });
     }
 
     // Once per event-loop iteration.
     void work() {
         if (is_taken_) pause_credit_ += kStreamShare;
-        if (idle_iterations_ > 0) --idle_iterations_;
-        if (idle_iterations_ > 0 || is_taken_ || queue_.empty()) return;
-        const std::function<void()> turn = std::move(queue_.front().second);
+        if (idle_iterations_ > 0 && !is_draining()) --idle_iterations_;
+        if (idle_iterations_ > 0 || is_taken_ || queue_.empty() || is_draining()) return;
+        const std::function<void()> turn = std::move(queue_.front().start);
         queue_.pop_front();
         turn();
     }
 
   private:
-    std::deque<std::pair<std::uint64_t, std::function<void()>>> queue_;
+    struct Turn {
+        std::uint64_t session_id;
+        std::function<void()> start;
+        bool is_write;
+    };
+
+    // Whether a writer waits for the commands that have started.
+    [[nodiscard]] bool is_draining() const {
+        return (is_taken_ || detached_ > 0) && (idle_iterations_ > 0 || (!queue_.empty() && queue_.front().is_write));
+    }
+
+    std::deque<Turn> queue_;
     std::int64_t pause_credit_ = 0;  // in iterations
     int idle_iterations_ = 0;
+    int detached_ = 0;
     bool is_taken_ = false;
 };
 

@@ -9,8 +9,10 @@
 #include <vector>
 
 #include "conf/settings/observation.h"
+#include "conf/settings/search.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
 #include "protocol/base/memory_meter.h"
+#include "server/core/workers.h"
 #include "server/server.h"
 
 namespace keel {
@@ -21,11 +23,15 @@ constexpr ErrorText kDemotedDuringRead{"TRYAGAIN This server became a replica du
 
 class SlicedReplies::Job final : public ValuePin {
   public:
-    Job(Session& client, ReplyKind kind, ReadViewState& views)
-        : session(client), kind_(kind), reply_(elements, client.reply.protocol()), views_state_(views) {
+    Job(Session& client, ReplyKind kind, ReadViewState& views, SliceLane& turns)
+        : session(client), lane(turns), kind_(kind), reply_(elements, client.reply.protocol()), views_state_(views) {
         reply_.set_muted(client.reply.muted());
     }
-    ~Job() { views_state_.retained_bytes -= held_bytes_; }
+    ~Job() {
+        recall_from_worker();
+        output_.worker_steps = {};  // they may refer to the frame of the other steps
+        views_state_.retained_bytes -= held_bytes_;
+    }
 
     void begin(Database& db, const Entry* entry, absl::FunctionRef<Steps(SlicedOutput&)> start) {
         if (entry != nullptr) pin(db.read_views(), entry->value());
@@ -33,23 +39,34 @@ class SlicedReplies::Job final : public ValuePin {
     }
     // Returns false if the command has ended.
     bool run_slice(SlicePacer& pacer) {
+        recall_from_worker();
         return run_measured([&] { return pacer.run([this] { return step(); }); });
     }
     bool step() {
         const std::uint64_t started = CycleClock::ticks();
-        const bool has_more = steps_.step();
+        const bool has_more = output_.worker_steps.step() || steps_.step();
         ticks += CycleClock::ticks() - started;
         if (!has_more) unpin();
         return has_more;
     }
-    void hurry() override { has_waiting_writer = true; }
+    void hurry() override { lane.pause_for_writer(); }
     void finish() override {
+        recall_from_worker();
         run_measured([this] {
-            steps_.finish();
+            for (output_.worker_steps.finish(); steps_.step();) output_.worker_steps.finish();
             return false;
         });
         unpin();
     }
+
+    // Returns false if it has no steps for a worker, or no worker is idle.
+    bool assign_to(Workers& workers, const SettingsView& settings) {
+        if (output_.worker_steps.has_ended()) return false;
+        assignment_ = workers.assign(output_.worker_steps, settings.search.workers, settings.debug.slice_delay_us);
+        assigned_ticks_ = CycleClock::ticks();
+        return assignment_ != nullptr;
+    }
+    [[nodiscard]] bool is_on_worker() const { return assignment_ != nullptr && !assignment_->has_ended(); }
 
     // For client-output-buffer-limit and maxmemory-clients.
     void charge_client() {
@@ -81,12 +98,16 @@ class SlicedReplies::Job final : public ValuePin {
     }
 
     Session& session;
+    SliceLane& lane;
     OutputBuffer elements;
     Call request;
     std::uint64_t ticks = 0;  // of all its steps
-    bool has_waiting_writer = false;
 
   private:
+    void recall_from_worker() {
+        if (std::exchange(assignment_, nullptr) != nullptr) ticks += CycleClock::ticks() - assigned_ticks_;
+    }
+
     // Keeps what the steps allocate out of maxmemory. Writers also add to the reply of a scan, between the steps.
     bool run_measured(absl::FunctionRef<bool()> steps) {
         const bool has_more = memory_.measure(steps);
@@ -127,13 +148,17 @@ class SlicedReplies::Job final : public ValuePin {
     MemoryMeter memory_;
     std::size_t held_bytes_ = 0;  // scratch space and reply; its part of ReadViewState::retained_bytes
     Steps steps_;
+    std::unique_ptr<Workers::Assignment> assignment_;
+    std::uint64_t assigned_ticks_ = 0;
     std::size_t written_bytes_ = 0;
     std::vector<std::string> words_;
     std::vector<Bytes> views_;
 };
 
 SlicedReplies::SlicedReplies(Server& server)
-    : server_(server), pacer_(server.clock, server.settings.debug.slice_delay_us) {}
+    : server_(server),
+      pacer_(server.clock, server.settings.debug.slice_delay_us),
+      workers_(std::make_unique<Workers>([&server] { server.poller.post([] {}); })) {}
 
 SlicedReplies::~SlicedReplies() = default;
 
@@ -147,7 +172,7 @@ bool SlicedReplies::accepts(const Context& cx) const {
 Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
                             absl::FunctionRef<Steps(SlicedOutput&)> start) {
     Lane& lane = lanes_[entry == nullptr ? 0 : 1];
-    auto job = std::make_unique<Job>(session_of(cx), kind, cx.keyspace.views);
+    auto job = std::make_unique<Job>(session_of(cx), kind, cx.keyspace.views, lane.turns);
     if (!lane.turns.is_free() && retried_ != &job->session) {
         if (entry != nullptr) --cx.keyspace.counters.hits;  // its turn looks the key up again
         suspend(cx, *job);
@@ -166,6 +191,7 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
     lane.turns.take();
     lane.running = std::move(job);
     suspend(cx, *lane.running);
+    detach_running(lane);
     return {};
 }
 
@@ -190,26 +216,39 @@ void SlicedReplies::cancel(std::uint64_t session_id) {
     for (Lane& lane : lanes_) {
         server_.stats.sliced_commands_cancelled += lane.turns.cancel(session_id);
         server_.stats.sliced_commands_cancelled += std::erase_if(lane.postponed, is_cancelled);
-        if (!is_cancelled(lane.running)) continue;
-        ++server_.stats.sliced_commands_cancelled;
-        const auto garbage = std::make_shared<OutputBuffer>(std::move(take_running(lane)->elements));
-        const auto free_reply = [garbage] { garbage->clear(); };
-        const std::uint64_t bytes = garbage->memory_bytes();
-        server_.lazy_free.submit(0, counted_as_unfreed(bytes, free_reply), bytes);
+        if (is_cancelled(lane.running)) discard(take_running(lane));
     }
+    const auto found = std::ranges::find_if(detached_, is_cancelled);
+    if (found != detached_.end()) discard(take_detached(static_cast<std::size_t>(found - detached_.begin())));
+}
+
+void SlicedReplies::discard(std::unique_ptr<Job> job) {
+    ++server_.stats.sliced_commands_cancelled;
+    const auto garbage = std::make_shared<OutputBuffer>(std::move(job->elements));
+    const auto free_reply = [garbage] { garbage->clear(); };
+    const std::uint64_t bytes = garbage->memory_bytes();
+    server_.lazy_free.submit(0, counted_as_unfreed(bytes, free_reply), bytes);
 }
 
 std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_running(Lane& lane) {
-    lane.turns.release(lane.running->has_waiting_writer);
+    lane.turns.release(false);  // a waiting writer has already paused the lane
     lane.running->session.held_bytes = 0;
     return std::move(lane.running);
+}
+
+std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_detached(std::size_t index) {
+    std::unique_ptr<Job> job = std::move(detached_[index]);
+    detached_.erase(detached_.begin() + static_cast<std::ptrdiff_t>(index));
+    job->lane.end_detached();
+    job->session.held_bytes = 0;
+    return job;
 }
 
 std::int64_t SlicedReplies::next_work_us() const {
     if (!has_work_) return kNeverUs;
     if (std::ranges::any_of(lanes_, &SliceLane::has_work, &Lane::turns)) return 0;
     const bool is_running = std::ranges::any_of(lanes_, [](const Lane& lane) { return lane.running != nullptr; });
-    return is_running ? pacer_.next_us() : requeue_us_;
+    return is_running || !std::ranges::all_of(detached_, &Job::is_on_worker) ? pacer_.next_us() : requeue_us_;
 }
 
 void SlicedReplies::requeue_postponed() {
@@ -224,7 +263,9 @@ void SlicedReplies::run_slice() {
     for (Lane& lane : lanes_) lane.turns.work();
     if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
-    has_work_ = requeue_us_ != kNeverUs || !std::ranges::all_of(lanes_, &SliceLane::is_free, &Lane::turns);
+    continue_detached();
+    has_work_ = requeue_us_ != kNeverUs || !detached_.empty() ||
+                !std::ranges::all_of(lanes_, &SliceLane::is_free, &Lane::turns);
 }
 
 void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
@@ -238,8 +279,35 @@ void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
 }
 
 void SlicedReplies::continue_running(Lane& lane) {
-    Job& job = *lane.running;
-    if (!job.run_slice(pacer_)) return complete(*take_running(lane));
+    if (detach_running(lane)) return;
+    if (!lane.running->run_slice(pacer_)) return complete(*take_running(lane));
+    account_for(*lane.running);
+}
+
+bool SlicedReplies::detach_running(Lane& lane) {
+    if (detached_.size() >= server_.settings.search.workers) return false;
+    if (!lane.running->assign_to(*workers_, server_.settings)) return false;
+    ++server_.stats.worker_queries;
+    lane.turns.detach();
+    detached_.push_back(std::move(lane.running));
+    return true;
+}
+
+// A job may be removed meanwhile. One that is skipped for that reason continues in the next iteration.
+void SlicedReplies::continue_detached() {
+    for (std::size_t i = 0; i < detached_.size(); ++i) {
+        Job& job = *detached_[i];
+        if (job.is_on_worker()) {
+            if (job.session.ended && job.may_write_first_byte()) account_for(job);
+        } else if (job.run_slice(pacer_)) {
+            account_for(job);
+        } else {
+            complete(*take_detached(i));
+        }
+    }
+}
+
+void SlicedReplies::account_for(Job& job) {
     job.charge_client();
     if (job.session.ended) probe_connection(job);
     Session& session = job.session;

@@ -6,16 +6,18 @@
 //     handler ─┬─ its lane is busy: queued ─> run again in its turn
 //              `─ first slice ─┬─ complete: an ordinary reply
 //                              `─ suspended ─> work() ─> the reply
+//                                                 `─> detached: a worker ─> work() ─> the reply
 //
 // There is one lane for scans of the keyspace and one for pinned values, so that a long KEYS does not delay the others. Precomputations
 // take their turns in the second.
 //
 // Invariants:
-//   1. A lane runs one command at a time. So unfinished replies take no more memory than blocking commands would.
+//   1. A lane runs one command at a time, and at most `search-workers` are detached. That bounds the memory of unfinished
+//      replies.
 //   2. If a writer has waited for a command, nothing is pinned here until that writer has had its turn. So readers starve
 //      neither a writer of several keys nor the replication stream.
 //   3. A command that was cancelled holds no pin and no scan.
-//   4. Each suspended client has a job here: running, queued or postponed.
+//   4. Each suspended client has a job here: running, detached, queued or postponed.
 //   5. The scratch space and unfinished reply of a command count for the limits of its client, but not for maxmemory.
 #pragma once
 
@@ -23,6 +25,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <vector>
 
 #include "datatypes/command/slicer.h"
 #include "protocol/base/slice_pacer.h"
@@ -33,6 +36,7 @@
 namespace keel {
 
 struct Server;
+class Workers;
 
 class SlicedReplies final : public Slicer {
   public:
@@ -74,13 +78,20 @@ class SlicedReplies final : public Slicer {
     void start(Lane& lane, const std::shared_ptr<Job>& job);
     void requeue_postponed();
     void continue_running(Lane& lane);
+    bool detach_running(Lane& lane);
+    void continue_detached();
+    void account_for(Job& job);
+    void discard(std::unique_ptr<Job> job);
     static std::unique_ptr<Job> take_running(Lane& lane);
+    std::unique_ptr<Job> take_detached(std::size_t index);
     static void probe_connection(Job& job);
     void complete(Job& job);
 
     Server& server_;
     SlicePacer pacer_;
+    std::unique_ptr<Workers> workers_;  // before the jobs
     std::array<Lane, 2> lanes_;
+    std::vector<std::unique_ptr<Job>> detached_;
     std::size_t next_lane_ = 0;
     std::int64_t requeue_us_ = kNeverUs;  // when the postponed jobs get another turn
     const Session* retried_ = nullptr;    // its turn has come

@@ -71,6 +71,8 @@ inline constexpr Metric kStats[] = {
              "those ended by a disconnect or a role change"),
     counter("total_sliced_commands", "keel_sliced_commands_total"),
     counter("total_sliced_commands_cancelled", "keel_sliced_commands_cancelled_total"),
+    describe("Long queries that one of the `search-workers` continued"),
+    counter("total_worker_queries", "keel_worker_queries_total"),
     describe("Times that a client's write [waited](../guides/snapshot-methods.md#when-writes-wait) for a forkless"
              " snapshot or a sliced command. One write can wait several times"),
     counter("total_write_delays", "keel_write_delays_total"),

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/core/workers.h"
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <mutex>
+#include <thread>
+
+#include "protocol/base/log.h"
+
+namespace keel {
+
+struct Workers::Shared {
+    explicit Shared(Steps& assigned) : steps(assigned) {}
+
+    // Returns false if the worker should stop.
+    bool step() {
+        const std::scoped_lock lock{stepping};
+        return !has_ended && steps.step();
+    }
+
+    Steps& steps;
+    std::mutex stepping;
+    std::atomic<bool> has_ended = false;  // completed or recalled
+};
+
+Workers::Assignment::~Assignment() {
+    shared_->has_ended = true;
+    const std::scoped_lock lock{shared_->stepping};
+}
+
+bool Workers::Assignment::has_ended() const { return shared_->has_ended; }
+
+Workers::Worker* Workers::find_idle(std::size_t max_threads) {
+    for (std::size_t i = 0; i < std::min(max_threads, workers_.size()); ++i) {
+        if (workers_[i].latest->has_ended) return &workers_[i];
+    }
+    if (workers_.size() >= std::min(max_threads, kMaxThreads)) return nullptr;
+    auto thread = std::make_unique<Background>([] {}, "search_worker");
+    if (thread->started()) return &workers_.emplace_back(Worker{std::move(thread), nullptr});
+    if (!std::exchange(has_logged_refusal_, true))
+        log_warning("{}. Long queries continue on the main thread", thread->started().error().text());
+    return nullptr;
+}
+
+std::unique_ptr<Workers::Assignment> Workers::assign(Steps& steps, std::size_t max_threads,
+                                                     std::int32_t step_delay_us) {
+    Worker* const worker = find_idle(max_threads);
+    if (worker == nullptr) return nullptr;
+    worker->latest = std::make_shared<Shared>(steps);
+    worker->thread->submit([this, shared = worker->latest, step_delay_us] {
+        while (shared->step()) std::this_thread::sleep_for(std::chrono::microseconds{step_delay_us});
+        shared->has_ended = true;
+        wake_();
+    });
+    return std::make_unique<Assignment>(worker->latest);
+}
+
+}  // namespace keel
