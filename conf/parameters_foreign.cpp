@@ -69,7 +69,7 @@ void add_transport(Rows& rows) {
 void add_newer(Rows& rows) {
     constexpr ParameterFlags kHidden{ParameterFlag::ignored, ParameterFlag::hidden};
     constexpr ParameterFlags kImmutable{ParameterFlag::ignored, ParameterFlag::immutable};
-    constexpr Bytes kArrays = "keel has no array type.";
+    constexpr Bytes kArrays = "Arrays are B-trees whose leaves adapt to the data.";
     constexpr Bytes kBackups = "keel has no BACKUP command.";
     constexpr Bytes kHashes = "Hashes share no templates of field names.";
     constexpr Bytes kSlots = "keel uses Valkey's settings for atomic slot migration.";

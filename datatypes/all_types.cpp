@@ -4,6 +4,7 @@
 #include <array>
 #include <vector>
 
+#include "datatypes/array/type.h"
 #include "datatypes/bloom/type.h"
 #include "datatypes/cold/cold_value.h"
 #include "datatypes/core/type.h"
@@ -43,6 +44,7 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::json)] = &json::kOps;
     out[static_cast<std::size_t>(Type::bloom)] = &bloom::kOps;
     out[static_cast<std::size_t>(Type::cuckoo)] = &cuckoo::kOps;
+    out[static_cast<std::size_t>(Type::array)] = &array::kOps;
     out[static_cast<std::size_t>(Type::cold)] = &cold::kOps;
     return out;
 }();
@@ -107,6 +109,7 @@ void add_data_commands(Registry& registry) {
     registry.add(hash::kWalkCommands);
     registry.add(hash::kExpireCommands);
     registry.add(hash::kExpiringCommands);
+    array::add_commands(registry);
     bloom::add_commands(registry);
     cuckoo::add_commands(registry);
     timeseries::add_commands(registry);

@@ -203,12 +203,33 @@ void Replicas::detect_field_ttls() {
     if (std::exchange(field_ttl_changes_, changes) != changes) field_ttls_end_ = backlog_.end();
 }
 
-Error Replicas::refuse(const Replica& replica) {
-    const auto key = host_.key_with_field_ttls();
-    std::string why = fmt::format(
+namespace {
+
+bool has_unsupported_arrays(const Replica& replica, Snapshot::CompatibleWith form) {
+    return ArrayPart::any() && replica.filter == SnapshotFilter::none && form != Snapshot::CompatibleWith::oldest &&
+           form != Snapshot::CompatibleWith::redis88;
+}
+
+std::string array_refusal(const Replica& replica) {
+    return fmt::format(
+        "replica {} is not known to support arrays, which the data set has. If all Redis replicas run 8.8 or later, "
+        "set 'rdb-compatible-with redis-8.8' on the primary",
+        replica.name());
+}
+
+std::string field_ttl_refusal(const Replica& replica, const std::optional<std::string>& key) {
+    return fmt::format(
         "replica {} does not support hash field TTLs{}. keel and Valkey 9.0 support them, and so "
         "does Redis 8.0, which must announce it with `repl-rdb-channel yes`",
         replica.name(), key ? fmt::format(", which key {} has", user_data(quoted(*key))) : "");
+}
+
+}  // namespace
+
+Error Replicas::refuse(const Replica& replica) {
+    std::string why = has_unsupported_arrays(replica, form_for(replica))
+                          ? array_refusal(replica)
+                          : field_ttl_refusal(replica, host_.key_with_field_ttls());
     constexpr std::int64_t kRemindUs = 60 * kSecondUs;
     const std::int64_t now_us = clock_.steady_us();
     if (why != last_refusal_ || now_us - refused_us_ >= kRemindUs) {  // it asks each second
@@ -222,8 +243,9 @@ Error Replicas::refuse(const Replica& replica) {
 // ----
 
 bool Replicas::refuses(const Replica& replica, const Position& position) const {
-    if (supports_field_ttls(replica)) return false;
-    return (position.id.empty() || obstacle(replica, position)) && host_.key_with_field_ttls();
+    if (!position.id.empty() && !obstacle(replica, position)) return false;
+    if (has_unsupported_arrays(replica, form_for(replica))) return true;
+    return !supports_field_ttls(replica) && host_.key_with_field_ttls();
 }
 
 Status Replicas::sync(Replica& replica, const Position& position) {

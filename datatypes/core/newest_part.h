@@ -7,15 +7,20 @@
 #include <atomic>
 #include <cstdint>
 
+#include "datatypes/core/rdb_tags.h"
+
 namespace keel {
 
-template <unsigned kRdbVersion>
+template <RdbTag kTag>
 class NewestPart {
   public:
-    NewestPart() { alive_.fetch_add(1, std::memory_order_relaxed); }
+    NewestPart() { add(1); }
     NewestPart(const NewestPart&) : NewestPart() {}
     NewestPart& operator=(const NewestPart&) = default;
-    ~NewestPart() { alive_.fetch_sub(1, std::memory_order_relaxed); }
+    ~NewestPart() { add(-1); }
+
+    // Also for values that have no object while they are cold.
+    static void add(std::int64_t parts) { alive_.fetch_add(parts, std::memory_order_relaxed); }
 
     // Whether this process has one. Values that are being freed in the background still count.
     [[nodiscard]] static bool any() { return alive_.load(std::memory_order_relaxed) != 0; }
@@ -24,7 +29,8 @@ class NewestPart {
     inline static std::atomic<std::int64_t> alive_{0};
 };
 
-using Redis86Part = NewestPart<13>;  // the IDMP records of a stream
-using Redis88Part = NewestPart<14>;  // pending entries released by XNACK
+using Redis86Part = NewestPart<RdbTag::stream4>;  // the IDMP records of a stream
+using Redis88Part = NewestPart<RdbTag::stream5>;  // pending entries released by XNACK
+using ArrayPart = NewestPart<RdbTag::array>;
 
 }  // namespace keel

@@ -116,7 +116,9 @@ std::int64_t target_of_copy(std::span<const Bytes> words, int selected) {
 }
 
 // Redis refuses COPY of filters and sketches.
-bool can_peers_copy(Type type) { return !is_extension(type) || type == Type::json || type == Type::timeseries; }
+bool can_peers_copy(Type type) {
+    return !is_extension(type) || type == Type::json || type == Type::timeseries || type == Type::array;
+}
 
 class Cloning final : public Precomputation {
   public:

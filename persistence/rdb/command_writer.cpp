@@ -103,6 +103,7 @@ class ElementSaver final : public Saver {
             case RdbTag::list_quicklist2: return "RPUSH";
             case RdbTag::set: return "SADD";
             case RdbTag::zset: return "ZADD";
+            case RdbTag::array: return "ARMSET";
             case RdbTag::hash:
             case RdbTag::hash_timed:
             case RdbTag::hash_timed_valkey: return "HSET";
@@ -186,6 +187,44 @@ class ElementSaver final : public Saver {
     bool has_field_ = false;
 };
 
+// The same for an array, whose encoding datatypes/array/serde.h describes.
+class ArraySaver final : public Saver {
+  public:
+    explicit ArraySaver(CommandBatch& out) : out_(out) {}
+
+    void length(std::uint64_t value) override {
+        constexpr std::uint64_t kCursorField = 2;
+        if (lengths_++ == kCursorField && last_length_ != 0) cursor_ = value + 1;
+        index_ = std::exchange(last_length_, value);
+    }
+    void string(Bytes text) override {
+        out_.expect_argument(text.size());
+        out_.add(std::to_string(index_));
+        out_.add(text);
+        out_.end_element();
+    }
+    void integer_string(std::int64_t integer) override { string(integer_text(integer)); }
+    void squeezed_string(Bytes /*lzf*/, std::size_t /*bytes*/) override { KEEL_CHECK(false); }  // only lists have them
+    void raw(Bytes bytes) override {
+        KEEL_CHECK(bytes.size() == sizeof(std::uint64_t));
+        integer_string(static_cast<std::int64_t>(load_le<std::uint64_t>(bytes.data())));
+    }
+    [[nodiscard]] std::uint64_t cursor() const { return cursor_; }
+
+  private:
+    CommandBatch& out_;
+    std::uint64_t lengths_ = 0;
+    std::uint64_t last_length_ = 0;
+    std::uint64_t index_ = 0;  // the length before the last one
+    std::uint64_t cursor_ = 0;
+};
+
+void write_array(Bytes key, SnapshotStream::SaveValue save_value, CommandBatch& out) {
+    ArraySaver saver{out};
+    save_value(saver);
+    if (saver.cursor() != 0) out.write({"ARSEEK", key, std::to_string(saver.cursor())});
+}
+
 // Only a stream or a value of an extension type can be large.
 std::string payload_of(const SavedKey::Header& header, SnapshotStream::SaveValue save_value, CommandBatch& out) {
     struct GrowingPayload final : ByteSink {
@@ -240,7 +279,12 @@ Status write_commands(SnapshotStream& stream, CommandSink& sink) {
             out.write({"RESTORE", own_name, integer_text(has_ttl ? header.deadline : 0), payload, "ABSTTL"});
         } else {
             out.begin(command, &own_name);
-            save_value(saver);
+            if (header.tag == RdbTag::array) {
+                sink.expect_module_type("array");
+                write_array(own_name, save_value, out);
+            } else {
+                save_value(saver);
+            }
             out.begin({}, nullptr);
             if (has_ttl) out.write({"PEXPIREAT", own_name, integer_text(header.deadline)});
         }

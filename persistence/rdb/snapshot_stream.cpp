@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "conf/settings/memory.h"
+#include "datatypes/array/serde.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/core/newest_part.h"
 #include "datatypes/keyspace/namespace.h"
@@ -65,11 +66,18 @@ const RdbDialect* chosen(Snapshot::CompatibleWith form) {
     return nullptr;
 }
 
+// The tag of a cold value is a placeholder until its image is read. Of those values, only an array can be refused.
+Result<RdbTag> tag_of_entry(const Entry& entry, const RdbDialect& dialect) {
+    if (!entry.is_cold()) return type_ops(entry.type()).tag(entry.value(), dialect);
+    if (entry.logical_type() == Type::array) return array::tag_in(dialect);
+    return RdbTag::string;
+}
+
 }  // namespace
 
 RdbDialect dialect_for(Snapshot::CompatibleWith form, const Keyspace& keyspace) {
     if (const RdbDialect* dialect = chosen(form)) return *dialect;
-    if (Redis88Part::any() && form == Snapshot::CompatibleWith::oldest) return kRedis88;
+    if ((Redis88Part::any() || ArrayPart::any()) && form == Snapshot::CompatibleWith::oldest) return kRedis88;
     if (Redis86Part::any()) return kRedis86;
     for (int i = 0; i < keyspace.count(); ++i) {
         if (keyspace.db(i).member_deadline_count() != 0) return kRedis74;
@@ -79,6 +87,8 @@ RdbDialect dialect_for(Snapshot::CompatibleWith form, const Keyspace& keyspace) 
 
 RdbDialect dialect_for(Snapshot::CompatibleWith form, const ValueRef& value) {
     if (const RdbDialect* dialect = chosen(form)) return *dialect;
+    const bool is_cold_extension = value.type == Type::cold && value.form == kExtensionCode;
+    if ((is_cold_extension ? cold_extension_type(value.payload) : value.type) == Type::array) return kRedis88;
     if (value.type == Type::stream) {
         const RdbTag tag = *type_ops(value.type).tag(value, kRedis88);
         if (tag >= RdbTag::stream4) return tag == RdbTag::stream5 ? kRedis88 : kRedis86;
@@ -117,7 +127,7 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
 Result<SavedKey> describe_key(const SnapshotPlan& plan, const Keyspace& keyspace, int db, const Entry& entry) {
     const ValueRef value = entry.value();
     const RdbDialect dialect = plan.dialect ? *plan.dialect : dialect_for(plan.form, value);
-    const Result<RdbTag> tag = entry.is_cold() ? RdbTag::string : type_ops(value.type).tag(value, dialect);
+    const Result<RdbTag> tag = tag_of_entry(entry, dialect);
     if (!tag) return Error{fmt::format("key {}: {}", user_data(quoted(entry.key())), tag.error().text())};
     const Namespace* const space =
         keyspace.namespaces() == nullptr ? nullptr : keyspace.named_namespace(db, entry.key());

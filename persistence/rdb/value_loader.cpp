@@ -28,7 +28,6 @@ Result<ValueRef> load_module_value(Loader& in) {
 Error unsupported_tag(RdbTag tag) {
     switch (tag) {
         case RdbTag::module_old: return Error{"a value of a module, in the format of a release candidate of Redis 4.0"};
-        case RdbTag::array: return Error{"an array (Redis 8.8), which keel does not have"};
         case RdbTag::gcra: return Error{"a rate limiter (GCRA, Redis 8.8), which keel does not have"};
         default: break;
     }

@@ -37,8 +37,13 @@ table::TableCore* member_table_of(const ValueRef& value) {
     return find == nullptr ? nullptr : const_cast<table::TableCore*>(find(value.form, value.payload));
 }
 
+// The oldest tag, because a snapshot of any dialect copies the image.
+RdbTag tag_for_image(const ValueRef& value) {
+    return *type_ops(value.type).tag(value, value.type == Type::array ? kRedis88 : kRedis70);
+}
+
 void append_header(const ValueRef& value, bool is_large, std::string& out) {
-    out += static_cast<char>(*type_ops(value.type).tag(value, kRedis70));
+    out += static_cast<char>(tag_for_image(value));
     if (value.type == Type::string) return out.push_back(static_cast<char>(value.form));
     const table::TableCore* const members = member_table_of(value);
     out += static_cast<char>((members != nullptr ? kHasOrder : 0) | (is_large ? kHasMemory : 0));
@@ -57,6 +62,7 @@ cold::LoadedValue load_string(StringForm form, Bytes text) {
 }  // namespace
 
 bool has_image(const ValueRef& value) {
+    if (value.type == Type::array) return false;  // ArrayPart does not count cold values
     if (value.type == Type::cold || value.type == Type::stream || is_indexed(value.type)) return false;
     return !members_may_expire(value.type) || type_ops(value.type).next_deadline(value) == kNoDeadline;
 }
@@ -76,7 +82,7 @@ void append_image(const ValueRef& value, std::string& out) {
                                   KEEL_CHECK(chunk.blocks.empty());  // only strings share their memory
                                   out.append(chunk.data.get(), chunk.size);
                               }};
-    ops.save(value, *ops.tag(value, kRedis70), tape).finish();
+    ops.save(value, tag_for_image(value), tape).finish();
     tape.flush();
 }
 

@@ -8,11 +8,7 @@
 namespace keel::acl {
 namespace {
 
-constexpr Bytes kUnsupportedCategories[] = {"array", "search"};
-
-constexpr Bytes kArrayCommands[] = {"arcount", "ardel",    "ardelrange",  "arget",  "argetrange", "argrep",
-                                    "arinfo",  "arinsert", "arlastitems", "arlen",  "armget",     "armset",
-                                    "arnext",  "arop",     "arring",      "arscan", "arseek",     "arset"};
+constexpr Bytes kUnsupportedCategories[] = {"search"};
 
 constexpr Bytes kVectorSetCommands[] = {"vadd",   "vcard",       "vdim",   "vemb", "vgetattr", "vinfo", "vismember",
                                         "vlinks", "vrandmember", "vrange", "vrem", "vsetattr", "vsim"};
@@ -33,9 +29,7 @@ bool is_module_command(Bytes name) {
 
 }  // namespace
 
-bool is_unsupported_command(Bytes name) {
-    return lists_name(kArrayCommands, name) || lists_name(kVectorSetCommands, name) || is_module_command(name);
-}
+bool is_unsupported_command(Bytes name) { return lists_name(kVectorSetCommands, name) || is_module_command(name); }
 
 bool is_unsupported_category(Bytes name) { return lists_name(kUnsupportedCategories, name); }
 

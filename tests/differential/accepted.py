@@ -22,8 +22,8 @@ def sub(words):
 
 
 def module_categories(words, ours, theirs):
-    extra = {b"json", b"timeseries", b"bloom", b"cuckoo", b"cms", b"topk", b"tdigest"}
-    return len(words) == 2 and (command(words), sub(words)) == (b"ACL", b"CAT") and set(ours) == set(theirs) - {b"array"} | extra
+    extra = {b"array", b"json", b"timeseries", b"bloom", b"cuckoo", b"cms", b"topk", b"tdigest"}
+    return len(words) == 2 and (command(words), sub(words)) == (b"ACL", b"CAT") and set(ours) == set(theirs) | extra
 
 
 def empty_key_under_stars(words, ours, theirs):
@@ -256,7 +256,7 @@ ACCEPTED = [
              "a listpack as in Redis 7.2, also when it was an intset before; 7.0 has such sets in hash tables", small_set_is_a_listpack),
     Accepted("OBJECT ENCODING of a damaged HyperLogLog",
              "PFADD refuses it and changes nothing; Redis makes it raw before it refuses", damaged_hyperloglog, EVERY),
-    Accepted("ACL CAT: module types", "the packaged peers have no modules, and keel has no arrays", module_categories, EVERY),
+    Accepted("ACL CAT: module types", "the packaged peers have no modules, and only Redis 8.8 has arrays", module_categories, EVERY),
     Accepted("COMMAND GETKEYS of one word", "arity -3 since 7.2 and so another refusal; 7.0 has -4", getkeys_arity),
     Accepted("ZRANK and ZREVRANK: WITHSCORE", "since 7.2; 7.0 has no fourth word", rank_with_score),
     Accepted("PFADD to a damaged HyperLogLog", "refused; Redis does not see damage behind the register that it changes", damage_far_away,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Random commands for JSON, time series, filters and sketches.
+"""Random commands for arrays, JSON, time series, filters and sketches.
 
 In a template, <name> is one of CHOICES[name], (text) is optional, and @ is a key of the family.
 """
@@ -19,6 +19,8 @@ CHOICES = {
     "retention": [0, 30 * 86_400_000],
 }
 FAMILIES = {
+    "array": """ARSET @ <item> <json> (<number>); ARMSET @ <time> <number> <item> <json>; ARINSERT @ <json> (<number>); ARSEEK @ <item>;
+        ARRING @ <size> <number> <json>; ARDEL @ <item> <size>; ARDELRANGE @ <item> <item> (<time> <time>); ARLASTITEMS @ <size>""",
     "json": """JSON.SET @ $ <json>; JSON.SET @ <path> <json> (NX); JSON.MSET @ <path> <json> @ $ <json>; JSON.MERGE @ <path> <json>;
         JSON.DEL @ <path>; JSON.FORGET @ <path>; JSON.CLEAR @ <path>; JSON.TOGGLE @ <path>; JSON.STRAPPEND @ <path> "t";
         JSON.ARRAPPEND @ <path> <json>; JSON.ARRINSERT @ <path> <index> <json>; JSON.ARRPOP @ <path> (<index>);

@@ -45,6 +45,7 @@ VALUES = {
     "geo": "GEOADD @ 1 1 1 1.001 1 ?",
     "hyperloglog": "PFADD @ ?",
     "stream": "XADD @ 1-1 1 ?;XGROUP CREATE @ 1 0;XREADGROUP GROUP 1 1 STREAMS @ >",
+    "array": "ARSET @ 0 ? #",
     "json": 'JSON.SET @ $ {"a":[#,"?"]}',
     "timeseries": "TS.ADD @ 0 # LABELS room lab owner ?",
     "bf": "BF.ADD @ ?",

@@ -85,7 +85,7 @@ def test_damage_is_refused_or_sound(start, time_limit):
     assert len(seeds) > 20
     end, tried, taken, slowest = time.monotonic() + SECONDS, 0, 0, (0, b"")
     with server.client() as c:
-        c("CONFIG", "SET", "rdb-compatible-with", "redis-7.4")
+        c("CONFIG", "SET", "rdb-compatible-with", "redis-8.8")
         c("DEBUG", "SET-ACTIVE-EXPIRE", "0")
         while tried < PAYLOADS or time.monotonic() < end:
             wrong = payload(damage(rng, rng.choice(seeds), seeds))

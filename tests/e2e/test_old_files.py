@@ -279,10 +279,10 @@ def test_data_of_modules_beside_the_keys_is_left_out(with_file, where):
     (b"\xf7" + module_id("MBbloom--") + b"\x02\x01\x09", ["MBbloom--", "damaged"]),
     (b"\xf3\x01" + struct.pack("<I", 5 << 8) + MODULE_DATA, ["'AAAF'", "may not be passed over"]),
     (key(6, b"doc", b""), ["module", '"doc"']),
-    (key(28, b"numbers", b""), ["an array (Redis 8.8)", '"numbers"']),
+    (key(33, b"limiter", b""), ["a rate limiter", '"limiter"']),
     (key(99, b"k", b""), ["a value of the unknown type 99", '"k"']),
     (b"\xf6" + string(b"engine"), ["release candidate of Redis 7.0"]),
-], ids=["module", "module aux", "key metadata", "old module", "array", "unknown", "old function"])
+], ids=["module", "module aux", "key metadata", "old module", "rate limiter", "unknown", "old function"])
 def test_what_keel_does_not_have_is_named(with_file, part, words):
     server = with_file(file(12, key(0, b"before", string(b"v")), part), ready=False)
     assert server.wait_exit() == 1

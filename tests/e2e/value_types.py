@@ -44,6 +44,8 @@ TYPES = {
     "stream": ValueType("stream", "stream", "t", "XADD @ 1-1 a 1", ";".join(["XADD @ 1-* a " + "v" * 5000] * 200),
                         "XADD @ 2-1 b 2", "XREVRANGE @ + - COUNT 2"),
     "string": ValueType("string", "string", "$", "SET @ a", "SETRANGE @ 9000000 a", "APPEND @ b", "GETRANGE @ -3 -1"),
+    "array": ValueType("array", "array", "a", "ARINSERT @ a -7;ARSET @ 18446744073709551614 z", "ARMSET @ " + PAIRS,
+                       "ARINSERT @ b", "ARGETRANGE @ 0 3"),
     "json": ValueType("ReJSON-RL", "json", "d", 'JSON.SET @ $ {"n":1,"a":[true,"x"]}', "JSON.SET @ $ " + DOCUMENT,
                       "JSON.SET @ $.n 2", "JSON.GET @ $.n"),
     "series": ValueType("TSDB-TYPE", "timeseries", "d", "TS.ADD @ 1 2.5 LABELS room lab", "TS.CREATE @ CHUNK_SIZE 256;TS.MADD " + SAMPLES,

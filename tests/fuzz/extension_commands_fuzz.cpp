@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Commands of JSON, time series, filters and sketches: one per line, with arguments separated by spaces. Whatever they
+// Commands of the extension types: one per line, with arguments separated by spaces. Whatever they
 // leave in the key "k" must survive DUMP and RESTORE.
 #include <algorithm>
 #include <cstddef>
@@ -22,7 +22,7 @@ std::vector<Bytes> split_at(Bytes text, char separator) {
 }
 
 bool is_runnable(const Command* command, std::size_t arguments) {
-    if (command == nullptr || command->name().find('.') == Bytes::npos) return false;
+    if (command == nullptr || command->spec().group < Group::json) return false;
     return command->subcommands().empty() && !command->is(Flag::blocking) && command->spec().arity.accepts(arguments);
 }
 

@@ -112,6 +112,10 @@ class KeyspaceFixture final : private KeyspaceListener {
             case Type::bloom: return {{"BF.MADD", "k", "a", "b", "c"}, {"BF.INFO", "k"}, {"BF.SCANDUMP", "k", "1"}};
             case Type::cuckoo:
                 return {{"CF.INSERT", "k", "ITEMS", "a", "b", "a"}, {"CF.DEL", "k", "a"}, {"CF.COMPACT", "k"}};
+            case Type::array:
+                return {{"ARGREP", "k", "+", "-", "MATCH", "a"}, {"AROP", "k", "0", "99", "XOR"},
+                        {"ARLASTITEMS", "k", "9"},               {"ARINSERT", "k", "a", "1"},
+                        {"ARDELRANGE", "k", "2", "70"},          {"ARRING", "k", "3", "b"}};
             case Type::count_min: return {{"CMS.INCRBY", "k", "a", "3"}, {"CMS.MERGE", "k", "2", "k", "k"}};
             case Type::top_k: return {{"TOPK.INCRBY", "k", "a", "50", "b", "2"}, {"TOPK.LIST", "k", "WITHCOUNT"}};
             case Type::tdigest:

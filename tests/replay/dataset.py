@@ -9,7 +9,8 @@ from keel import info_of
 from resp import Error
 
 BATCH = 500
-READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "hash": ["HGETALL"]}
+READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"], "hash": ["HGETALL"],
+         "array": ["ARSCAN", 0, 2**64 - 2]}
 STREAM_PROPERTIES = [b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added"]
 # keel omits these while they have their default values, and servers without XCFGSET always do.
 IDMP_DEFAULTS = {b"idmp-duration": 100, b"idmp-maxsize": 100}
@@ -59,6 +60,8 @@ def _read_keys(client, keys):
             properties["value"] = value[:8] + value[16:]  # without the cached cardinality
         else:
             properties["value"] = sorted(value) if kind == "set" else value
+        if kind == "array":
+            properties["cursor"] = client("ARNEXT", key)
         if kind == "hash":
             if not value:  # all fields have expired, but the key has not been deleted yet
                 continue

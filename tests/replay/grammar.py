@@ -30,6 +30,7 @@ CHOICES = {
     "lowerbound": [0, 12], "upperbound": [12, 100], "timeout": ["0.001"], "pattern": ["nosort", "#", "weight:*"],
     "start": [0, 1, -2], "stop": [-1, 1, 2], "index": [0, 1, -1], "db": [1, 2], "destination-db": [0, 1],
     "lrem count": [-1, 0, 1], "spop count": [1, 2, 150, 1000], "restore seconds": [5], "restore-asking seconds": [5],
+    "array index": [0, 1, 2, "+1", "02", 5000], "array start": [0, 1, 5000],
     "bitmap value": [0, 1], "bitmap offset": [0, 7, 100], "bitmap increment": [1, 200, -200], "encoding": ["u8", "i5"],
     "min": [0, 1, "(1", "-inf"], "max": [2, 3, "+inf"], "zrangestore min": [0, 3, "-", "-"], "zrangestore max": [0, 3, "+", "+"],
     "zremrangebylex min": ["-"], "zremrangebylex max": ["+"],

@@ -59,7 +59,8 @@ class Run:
             config["rdb-compatible-with"] = "redis-8.8"
         self.source = self.start(self.source_name, config)
         self.replica = self.start_replica(self.target_name, appendonly="yes")
-        self.workload = Workload(self.source, self.seed, field_ttls="redis-7.0" not in (self.source_name, self.target_name))
+        names = {self.source_name, self.target_name}
+        self.workload = Workload(self.source, self.seed, field_ttls="redis-7.0" not in names, arrays=names <= {"keel", "redis-8.8"})
         self.workload.run()
         self.expected = dataset.of(self.source)
         self.incremental_aof = copy_aof(self.source, directory)

@@ -17,7 +17,7 @@ GLOBAL = {"flushall", "flushdb", "swapdb", "function|load", "function|delete", "
 # Commands that need a second server or a cluster; tests/e2e covers them.
 NOT_GENERATED = {"migrate", "trimslots", "cluster|flushslot", "sflush"}
 # Types that keel or the packaged peers lack; tests/e2e/test_extension_replay.py covers keel's.
-UNSUPPORTED_GROUPS = {"array", "module", "json", "timeseries", "bf", "cf", "cms", "topk", "tdigest"}
+UNSUPPORTED_GROUPS = {"module", "json", "timeseries", "bf", "cf", "cms", "topk", "tdigest"}
 FIELD_TTL_COMMANDS = {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "hgetex", "hsetex"}
 # Attempts to change data with an order of options before it counts as not accepted.
 MAX_ATTEMPTS = 5
@@ -35,7 +35,7 @@ def _stream(entries):
         ["XREADGROUP", "GROUP", "g", "bob", "COUNT", 1, "STREAMS", None, ">"], ["XACK", None, "g", "1-1"]]
 
 
-def initial_values(field_ttls):
+def initial_values(field_ttls, arrays=True):
     """For each command group, the commands that create its initial values. None stands for the key."""
     long = "m" * 70  # too long for the compact encodings
     fields = ["HSET", None, "a", 1, "b", 2, "c", "2.5", "7", "text"]
@@ -54,24 +54,27 @@ def initial_values(field_ttls):
         "hash": hashes,
         "stream": [_stream(7), _stream(5) + [["XDEL", None, "3-1"], ["XADD", None, FUTURE_ID, "g", "v"]]],
     }
+    if arrays:
+        templates["array"] = [[["ARRING", None, 3, "a", 7, "2.5", "1.0"]], [["ARMSET", None, 0, "a", 2, -7, 5000, long * 3]]]
     templates["generic"] = templates["server"] = [variant for variants in templates.values() for variant in variants]
     templates["sort"] = templates["list"][:2] + templates["set"] + templates["sorted-set"]
     return templates
 
 
 class Workload:
-    def __init__(self, server, seed, field_ttls=True):
+    def __init__(self, server, seed, field_ttls=True, arrays=True):
         self._server = server
         self._seed = seed
         self._rng = random.Random(seed)
         self._field_ttls = field_ttls
+        self._arrays = arrays
         self._cases = []
         self._accepted = collections.defaultdict(set)  # by command name: option orders that returned no error
 
     def run(self):
         """The server must have a replica: its replication offset shows which commands changed data."""
         with self._server.client(timeout=60) as self._client:
-            self._templates = initial_values(self._field_ttls)
+            self._templates = initial_values(self._field_ttls, self._arrays)
             self._run_global_commands()
             self._create_templates()
             self._grammars = self._read_grammars()
@@ -132,7 +135,8 @@ class Workload:
         with self._server.client(resp=3) as client:
             docs = client("COMMAND", "DOCS", *names)
         grammars = [Grammar(name, docs[name.encode()], self._rng, choices) for name in sorted(names)]
-        return [grammar for grammar in grammars if grammar.group not in UNSUPPORTED_GROUPS]
+        skipped = UNSUPPORTED_GROUPS | (set() if self._arrays else {"array"})
+        return [grammar for grammar in grammars if grammar.group not in skipped]
 
     def _reseed(self, *case):
         """Keeps each case independent of timing and random replies in earlier cases."""

@@ -52,6 +52,7 @@ Bytes encoding_in_file(RdbTag tag, std::uint8_t first) {
         case RdbTag::stream3: return "listpacks3";
         case RdbTag::stream4: return "listpacks4";
         case RdbTag::stream5: return "listpacks5";
+        case RdbTag::array: return "array";
         case RdbTag::module: return "module";
         default: return "unknown";
     }

@@ -332,7 +332,7 @@ TEST_CASE("rdb values: what keel does not have is refused by its name") {
     for (const char c : Bytes{"vectorset"}) id = id << 6 | letters.find(c);
     CHECK(reason(RdbTag::module, RdbBytes{}.length(id << 10 | 3)) ==
           "a value of the module type 'vectorset', which keel does not have");
-    CHECK(reason(RdbTag::array, {}) == "an array (Redis 8.8), which keel does not have");
+    CHECK(reason(RdbTag::array, {}) == kCutShort.text);
     CHECK(reason(static_cast<RdbTag>(8), {}) == "a value of the unknown type 8");
     DumpRunner keel;
     CHECK(load(keel, static_cast<RdbTag>(8), {}) == "-ERR Bad data format\r\n");

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Arrays: long commands, RDB versions, and exchange with Redis 8.8. tests/replay also covers its files and replication."""
+import random
+
+import pytest
+
+import group
+import peers
+from keel import keel_only, plain_only, wait_for
+from resp import Error
+from slicing import HOLD_US, at_once, set_delay, stat, wait_for_blocked
+
+pytestmark = keel_only
+
+LAST = 2**64 - 2
+FILL = "local v = {} for i = 1, 1000 do v[i] = i end for _ = 1, 60 do redis.call('arinsert', KEYS[1], unpack(v)) end"
+
+
+def fill(client, key="k"):
+    assert client("EVAL", FILL, 1, key) is None
+
+
+@pytest.mark.parametrize("command", ["ARGETRANGE @ 63000 57000", "ARSCAN @ 0 5000", "ARLASTITEMS @ 5000 REV", "ARGREP @ - + RE ^77",
+                                     "AROP @ 0 70000 SUM", "ARRING @ 50000 new"])
+def test_a_long_command_lets_other_clients_run(c, c3, command):
+    fill(c)
+    fill(c, "control")
+    expected = at_once(c, *command.replace("@", "control").split())
+    set_delay(c, HOLD_US)
+    c.send(*command.replace("@", "k").split())
+    wait_for_blocked(c3, 1)
+    assert c3("ARCOUNT", "k") == 60_000
+    set_delay(c3, 0)
+    assert c.read() == expected
+    assert c("DUMP", "k") == c("DUMP", "control")
+
+
+@pytest.mark.parametrize("kept", [0, 5])
+def test_a_deleted_range_is_freed_in_the_background(c, kept):
+    fill(c)
+    wait_for(lambda: stat(c, "lazyfree_pending_objects") == 0)
+    before = stat(c, "lazyfreed_objects")
+    assert at_once(c, "ARDELRANGE", "k", kept, LAST) == 60_000 - kept
+    wait_for(lambda: stat(c, "lazyfreed_objects") == before + 1)
+    assert (c("ARCOUNT", "k"), c("ARNEXT", "k")) == (kept, 60_000 if kept else 0)
+
+
+def test_a_reply_above_the_budget_becomes_an_error(c):
+    fill(c)
+    assert c("CONFIG", "SET", "client-output-buffer-limit", "normal 100000 0 0") == "OK"
+    assert "reply would be larger" in at_once(c, "ARSCAN", "k", 0, LAST)
+    assert c("ARSET", "k", 0, "x" * 1000) == 0
+    assert "reply would be larger" in c("ARMGET", "k", *[0] * 200)
+
+
+def test_only_a_data_set_with_arrays_needs_rdb_version_14(start):
+    server = start()
+    with server.client() as c:
+        assert c.pipeline([["ARSET", "k", 0, "a"], ["SAVE"]]) == [1, "OK"]
+        assert server.text("dump.rdb").startswith("REDIS0014")
+        assert c("CONFIG", "SET", "rdb-compatible-with", "redis-7.4") == "OK"
+        assert isinstance(c("SAVE"), Error) and "an array needs" in server.log()
+        assert "an array needs" in c("DUMP", "k")
+        assert c.pipeline([["CONFIG", "SET", "rdb-compatible-with", "oldest"], ["DEL", "k"], ["SAVE"]]) == ["OK", 1, "OK"]
+        assert server.text("dump.rdb").startswith("REDIS0010")
+
+
+def command_info(client):
+    infos = client("COMMAND", "INFO", *sorted(client("ACL", "CAT", "array")))
+    return [[*info[:6], sorted(info[6]), *info[7:]] for info in infos]
+
+
+@pytest.mark.newest_peers
+def test_payloads_and_command_info_are_those_of_redis(c, start):
+    values = ["", "short", "y" * 300, "007", "-0.0", "1.0", "1e300", -2**63, 2**61, 2**61 - 1]
+    values += ["%.*f" % (random.randrange(5), random.uniform(-1000, 1000)) for _ in range(500)]
+    reads = [["ARSCAN", "k", 0, LAST], ["ARNEXT", "k"], ["AROP", "k", 0, LAST, "MATCH", "1.0"]]
+    with start(binary=peers.binary("redis-8.8")).client() as redis:
+        assert redis.pipeline([["ARINSERT", "k", *values], ["ARSET", "k", LAST, "z"]]) == [len(values) - 1, 1]
+        expected = redis.pipeline(reads)
+        for source, target in ((redis, c), (c, redis)):
+            assert target("RESTORE", "k", 0, source("DUMP", "k"), "REPLACE") == "OK"
+            assert target.pipeline(reads) == expected
+        assert command_info(c) == command_info(redis)
+
+
+@plain_only
+@pytest.mark.newest_peers
+def test_a_redis_replica_is_refused_until_its_version_is_configured(start):
+    server = group.primary(start)
+    assert group.call(server, "ARSET", "k", 7, "a") == 1
+    replica = group.replica_of(start, server, binary=peers.binary("redis-8.8"))
+    wait_for(lambda: "not known to support arrays" in server.log())
+    assert group.call(server, "CONFIG", "SET", "rdb-compatible-with", "redis-8.8") == "OK"
+    group.linked(replica)
+    assert group.call(replica, "ARGET", "k", 7) == b"a"
