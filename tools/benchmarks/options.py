@@ -4,7 +4,7 @@ import argparse
 import os
 import shutil
 from pathlib import Path
-from typing import Mapping, Optional
+from typing import Mapping, Optional, Sequence
 
 from .checks import RowFailed
 from .machine import CORES, data_file_system, output_of
@@ -22,9 +22,10 @@ def positive(text: str) -> int:
     return int(text)
 
 
-def add_server_options(parser: argparse.ArgumentParser) -> None:
+def add_server_options(parser: argparse.ArgumentParser, peers: Sequence[str] = ("redis88", "valkey")) -> None:
+    parser.set_defaults(redis88="", valkey="")
     parser.add_argument("--server", metavar="BINARY", default=KEEL_SERVER, help="keel")
-    for peer in ("redis88", "valkey"):
+    for peer in peers:
         parser.add_argument("--" + peer, metavar="BINARY", default=os.path.join(PEERS, peer + "-server"),
                             help="default: build/peers/%s-server, from tools/newest_peers; '' for none" % peer)
 
