@@ -46,6 +46,9 @@ class Slicer {
     // `entry` is null if no single value is read. Nothing may have been replied or changed: the command may be run again.
     virtual Status reply(Context& cx, ReplyKind kind, const Entry* entry,
                          absl::FunctionRef<Steps(SlicedOutput&)> start) = 0;
+    // At the end of a command that is short, but of which a whole batch would not be. If the event-loop iteration has used
+    // its time, the rest of the batch waits for the next one.
+    virtual void yield(const Context& cx) = 0;
 
   protected:
     ~Slicer() = default;

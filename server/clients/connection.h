@@ -45,7 +45,9 @@ struct Connection final : Session {
     [[nodiscard]] bool has_output() const;
     // The server has postponed requests that it has read. They run even if the connection breaks, as they would have at once.
     [[nodiscard]] bool has_postponed_requests() const {
-        return parked == Parked::deferred || ((resumed || (parked == Parked::blocked && is_slicing)) && !input.empty());
+        const bool has_yielded = parked == Parked::output && output.bytes() < output_mark;
+        return parked == Parked::deferred ||
+               ((resumed || has_yielded || (parked == Parked::blocked && is_slicing)) && !input.empty());
     }
 
     // What the next send() returns, -errno for a failure, because a batch has sent already.

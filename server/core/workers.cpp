@@ -44,17 +44,22 @@ Workers::Worker* Workers::find_idle(std::size_t max_threads) {
     return nullptr;
 }
 
-std::unique_ptr<Workers::Assignment> Workers::assign(Steps& steps, std::size_t max_threads,
-                                                     std::int32_t step_delay_us) {
+std::unique_ptr<Workers::Assignment> Workers::assign(Steps& steps, std::size_t max_threads) {
     Worker* const worker = find_idle(max_threads);
     if (worker == nullptr) return nullptr;
     worker->latest = std::make_shared<Shared>(steps);
-    worker->thread->submit([this, shared = worker->latest, step_delay_us] {
-        while (shared->step()) std::this_thread::sleep_for(std::chrono::microseconds{step_delay_us});
-        shared->has_ended = true;
-        wake_();
-    });
+    worker->thread->submit([this, query = worker->latest] { run(*query); });
     return std::make_unique<Assignment>(worker->latest);
+}
+
+void Workers::run(Shared& query) const {
+    constexpr std::int64_t kSleepUs = 500;
+    do {
+        for (std::int64_t slept_us = 0; slept_us < step_delay_us_ && !query.has_ended; slept_us += kSleepUs)
+            std::this_thread::sleep_for(std::chrono::microseconds{kSleepUs});
+    } while (query.step());
+    query.has_ended = true;
+    wake_();
 }
 
 }  // namespace keel

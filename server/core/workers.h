@@ -11,6 +11,7 @@
 //   2. The steps read only their own data and pinned values. They use neither a Database nor the small heap.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -46,8 +47,9 @@ class Workers {
     explicit Workers(std::function<void()> wake) : wake_(std::move(wake)) {}
 
     // Null if `max_threads` workers are busy, or the system refuses another thread. `steps` must outlive the result.
-    // `step_delay_us` slows the worker down, for tests.
-    [[nodiscard]] std::unique_ptr<Assignment> assign(Steps& steps, std::size_t max_threads, std::int32_t step_delay_us);
+    [[nodiscard]] std::unique_ptr<Assignment> assign(Steps& steps, std::size_t max_threads);
+    // For tests: the pause before each step. It also applies to a pause that has begun.
+    void set_step_delay(std::int32_t delay_us) { step_delay_us_.store(delay_us, std::memory_order_relaxed); }
 
   private:
     struct Worker {
@@ -56,8 +58,10 @@ class Workers {
     };
 
     Worker* find_idle(std::size_t max_threads);
+    void run(Shared& query) const;
 
     const std::function<void()> wake_;
+    std::atomic<std::int32_t> step_delay_us_ = 0;
     std::vector<Worker> workers_;
     bool has_logged_refusal_ = false;
 };

@@ -62,7 +62,8 @@ class SlicedReplies::Job final : public ValuePin {
     // Returns false if it has no steps for a worker, or no worker is idle.
     bool assign_to(Workers& workers, const SettingsView& settings) {
         if (output_.worker_steps.has_ended()) return false;
-        assignment_ = workers.assign(output_.worker_steps, settings.search.workers, settings.debug.slice_delay_us);
+        workers.set_step_delay(settings.debug.slice_delay_us);
+        assignment_ = workers.assign(output_.worker_steps, settings.search.workers);
         assigned_ticks_ = CycleClock::ticks();
         return assignment_ != nullptr;
     }
@@ -195,6 +196,12 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
     return {};
 }
 
+void SlicedReplies::yield(const Context& cx) {
+    if (cx.caller->deny_blocking || cx.caller->is_obeyed || retried_ != nullptr) return;
+    Session& session = session_of(cx);
+    if (session.parked == Parked::no && server_.clients.budget().spent()) session.parked = Parked::output;
+}
+
 // A QUORUM or STRONG read is confirmed when it ends, which proves nothing if the server was a replica in between.
 void SlicedReplies::suspend(Context& cx, Job& job) {
     Session& session = session_of(cx);
@@ -295,6 +302,7 @@ bool SlicedReplies::detach_running(Lane& lane) {
 
 // A job may be removed meanwhile. One that is skipped for that reason continues in the next iteration.
 void SlicedReplies::continue_detached() {
+    workers_->set_step_delay(server_.settings.debug.slice_delay_us);
     for (std::size_t i = 0; i < detached_.size(); ++i) {
         Job& job = *detached_[i];
         if (job.is_on_worker()) {

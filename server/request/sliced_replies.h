@@ -48,6 +48,7 @@ class SlicedReplies final : public Slicer {
     [[nodiscard]] bool accepts(const Context& cx) const override;
     Status reply(Context& cx, ReplyKind kind, const Entry* entry,
                  absl::FunctionRef<Steps(SlicedOutput&)> start) override;
+    void yield(const Context& cx) override;
 
     // One slice, after waiting writers were resumed. Its replies are sent in the next iteration.
     void work() {
