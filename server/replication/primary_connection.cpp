@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "protocol/base/number.h"
+#include "server/core/stream_share.h"
 #include "server/metrics/stats.h"
 #include "server/net/dialer.h"
 #include "server/net/poller.h"
@@ -22,6 +23,13 @@ constexpr std::size_t kMaxUnwrittenBytes = 64 << 20;  // of an AOF whose disk fa
 constexpr std::size_t kLinkBytes = 1 << 20;           // received and not applied yet; the rest stays with the primary
 constexpr std::int64_t kShareNs = 1'000'000;          // of a turn
 constexpr std::size_t kStepBytes = 32 * 1024;         // between two looks at the clock
+
+// Commands such as VADD take long beside their size. A step has as many bytes as fitted into a quarter of the share.
+std::size_t next_step_bytes(std::size_t taken, std::int64_t took_us) {
+    constexpr std::size_t kMinStepBytes = 512;
+    constexpr std::size_t kStepUs = kShareNs / 1000 / 4;
+    return std::clamp(taken * kStepUs / static_cast<std::size_t>(took_us + 1), kMinStepBytes, kStepBytes);
+}
 
 }  // namespace
 
@@ -85,15 +93,20 @@ bool PrimaryConnection::take_received() {
     // A disk that fails must not fill the memory: the stream waits with the primary.
     if (deps_.append_log.refusal() != nullptr && deps_.append_log.memory_bytes() > kMaxUnwrittenBytes) return false;
     const auto is_held_up = [this] { return receiver_.is_full() || applier_.is_waiting(); };
-    const std::int64_t until_ns = deps_.clock.steady_us() * 1000 + kShareNs;
+    const std::int64_t started_us = deps_.clock.steady_us();
+    std::int64_t now_us = started_us;
     for (std::size_t share = 0; link_ != nullptr && !link_->received().empty() && !is_held_up();) {
-        if (share >= kShareBytes || deps_.clock.steady_us() * 1000 >= until_ns) return true;
-        const std::size_t taken = node_.link().take(link_->received(), kStepBytes);
+        // Beside slow clients, small steps must not make the stream fall behind.
+        const std::int64_t earned_us = share < kStepBytes ? stream_share_us(deps_.stats.loop.clients_us) : 0;
+        if (share >= kShareBytes || now_us - started_us >= std::max(kShareNs / 1000, earned_us)) return true;
+        const std::size_t taken = node_.link().take(link_->received(), node_.link().up() ? step_bytes_ : kStepBytes);
         if (link_ == nullptr) break;
         if (taken == 0) {  // a command that is longer than what is there
             if (node_.link().up() && node_.link().stored_bytes() == 0 && !applier_.is_waiting()) link_->want_more();
             break;
         }
+        const std::int64_t step_started_us = std::exchange(now_us, deps_.clock.steady_us());
+        step_bytes_ = next_step_bytes(taken, now_us - step_started_us);
         share += taken;
         link_->consume(taken);
     }

@@ -86,6 +86,7 @@ class PrimaryConnection {
     std::uint64_t client_id_ = 0;
     std::int64_t hurries_until_us_ = 0;
     LinkStats stats_;
+    std::size_t step_bytes_ = 1024;  // of the stream, between two readings of the clock
 };
 
 }  // namespace keel
