@@ -154,6 +154,7 @@ template <typename Column>
 
 // Returns the code.
 unsigned write_columns(char*& out, std::span<const Sample> samples) {
+    KEEL_CHECK(!samples.empty());
     SegmentColumn times;
     for (std::size_t i = 0; i < samples.size(); ++i) times[i] = static_cast<std::uint64_t>(samples[i].time);
     char* const times_start = out;
