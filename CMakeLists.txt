@@ -152,6 +152,7 @@ set(KEEL_JOINED_FOLDERS
   "tests tests/support tests/tools/reference tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless tests/persistence/tier"
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/bloom tests/datatypes/cuckoo"
+  "tests/datatypes/hnsw tests/datatypes/vector_set"
   "tests/datatypes/count_min tests/datatypes/top_k tests/datatypes/tdigest"
   "tests/datatypes/command tests/datatypes/generic"
   "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage tests/server/tier tests/server/stores"
