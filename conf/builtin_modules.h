@@ -11,21 +11,25 @@
 namespace keel {
 
 struct BuiltinModule {
-    Bytes name;                             // in MODULE LIST
-    std::array<Bytes, 3> files;             // of Redis and Valkey, without "lib" and the extension
-    std::array<Bytes, 5> command_prefixes;  // without the dot
+    Bytes name;                              // in MODULE LIST
+    std::array<Bytes, 3> files;              // of Redis and Valkey, without "lib" and the extension
+    std::array<Bytes, 13> command_prefixes;  // without the dot; or whole names
+    int version = 80800;                     // 8.8.0
 
     [[nodiscard]] bool has_command(Bytes command) const;
     // The parameter that a `loadmodule` argument sets; empty if there is none.
     [[nodiscard]] Bytes parameter_for(Bytes argument) const;
 };
 
-inline constexpr int kBuiltinModuleVersion = 80800;  // 8.8.0
-
-inline constexpr std::array<BuiltinModule, 3> kBuiltinModules = {{
+inline constexpr std::array<BuiltinModule, 4> kBuiltinModules = {{
     {"ReJSON", {"rejson", "redisjson", "json"}, {"json"}},
     {"timeseries", {"redistimeseries"}, {"ts"}},
     {"bf", {"redisbloom", "valkey_bloom"}, {"bf", "cf", "cms", "topk", "tdigest"}},
+    {"vectorset",
+     {"vset"},
+     {"vadd", "vcard", "vdim", "vemb", "vgetattr", "vinfo", "vismember", "vlinks", "vrandmember", "vrange", "vrem",
+      "vsetattr", "vsim"},
+     1},
 }};
 
 // Null if the module is not built in.

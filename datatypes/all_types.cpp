@@ -23,6 +23,7 @@
 #include "datatypes/tdigest/families.h"
 #include "datatypes/top_k/families.h"
 #include "datatypes/timeseries/type.h"
+#include "datatypes/vector_set/type.h"
 #include "datatypes/zset/families.h"
 
 namespace keel {
@@ -41,6 +42,7 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::count_min)] = &count_min::kOps;
     out[static_cast<std::size_t>(Type::top_k)] = &top_k::kOps;
     out[static_cast<std::size_t>(Type::tdigest)] = &tdigest::kOps;
+    out[static_cast<std::size_t>(Type::vector_set)] = &vector_set::kOps;
     out[static_cast<std::size_t>(Type::json)] = &json::kOps;
     out[static_cast<std::size_t>(Type::bloom)] = &bloom::kOps;
     out[static_cast<std::size_t>(Type::cuckoo)] = &cuckoo::kOps;
@@ -123,6 +125,7 @@ void add_data_commands(Registry& registry) {
     registry.add(generic::kDatabaseCommands);
     count_min::add_commands(registry);
     top_k::add_commands(registry);
+    vector_set::add_commands(registry);
     tdigest::add_commands(registry);
     json::add_commands(registry);
 }

@@ -80,6 +80,7 @@ WISHED_NEEDS=(
 CHECK_NEEDS=(
     "clang-format              | has_program clang-format               | clang-format"
     "clang-tidy                | has_tidy                               | clang-tidy-22 clang-tidy"
+    "hnswlib (a benchmark)     | has_header hnswlib/hnswlib.h           | libhnswlib-dev"
     "flake8                    | has_program flake8                     | flake8"
     "mypy                      | has_program mypy                       | mypy"
     "shellcheck                | has_program shellcheck                 | shellcheck"

@@ -93,7 +93,7 @@ void write_module_list(Reply& reply) {
         reply.bulk("name");
         reply.bulk(builtin.name);
         reply.bulk("ver");
-        reply.integer(kBuiltinModuleVersion);
+        reply.integer(builtin.version);
         reply.bulk("path");
         reply.bulk("");
         reply.bulk("args");

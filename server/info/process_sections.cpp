@@ -172,7 +172,7 @@ void tls(const Server& server, MetricSink& out) {
 void modules(const Server&, MetricSink& out) {
     for (const BuiltinModule& builtin : kBuiltinModules) {
         out.line("module", "name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]", builtin.name,
-                 kBuiltinModuleVersion);
+                 builtin.version);
     }
 }
 
