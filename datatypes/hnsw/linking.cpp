@@ -154,10 +154,11 @@ class LayerEditor {
         return false;
     }
 
-    // Adds the shortest links that connect the group (Kruskal's algorithm), or that give a node its minimum. Only the second
-    // pass drops other links for that.
+    // Adds the shortest links that connect the group (Kruskal's algorithm), give a node its minimum, or replace the lost link
+    // of both ends. Without the last kind, updates would thin the graph out. The second pass drops links to connect the rest.
     void reconnect(std::span<const Neighbor> group) {
         const std::vector<Pair> pairs = sorted_pairs(group);
+        std::array<bool, kGroupSize> has_gained{};
         std::array<std::uint8_t, kGroupSize> component{};
         std::iota(component.begin(), component.end(), std::uint8_t{0});
         for (const bool may_drop : {false, true}) {
@@ -169,10 +170,13 @@ class LayerEditor {
                 const NodeId b = group[pair.b].node();
                 const std::uint8_t joined = component[pair.a];
                 const std::uint8_t kept = component[pair.b];
-                if (joined == kept && (may_drop || std::min(degree(a), degree(b)) >= min_links_)) continue;
+                const bool is_wanted =
+                    std::min(degree(a), degree(b)) < min_links_ || (!has_gained[pair.a] && !has_gained[pair.b]);
+                if (joined == kept && (may_drop || !is_wanted)) continue;
                 if (pair.distance >= 0) {
                     if (!can_link(a) || !can_link(b)) continue;
                     graph_.link(a, b, layer_);
+                    has_gained[pair.a] = has_gained[pair.b] = true;
                 }
                 std::ranges::replace(component, joined, kept);
             }

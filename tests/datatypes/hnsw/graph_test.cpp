@@ -75,7 +75,7 @@ TEST_CASE("hnsw: each kernel agrees with the scalar one, at every length") {
     Random random{test_seed()};
     const Kernels& scalar = *supported_kernels().front();
     const Kernels& kernels = *GENERATE(from_range(supported_kernels()));
-    for (std::size_t length = 1; length < 300; ++length) {
+    for (std::size_t length = 1; length < 700; ++length) {
         INFO(kernels.name << " " << length);
         std::vector<char> bytes(2 * length);
         for (char& byte : bytes) byte = static_cast<char>(random.below(255) - 127);

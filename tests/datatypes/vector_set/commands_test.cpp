@@ -19,7 +19,7 @@ void append_vector_element(Parts& parts, std::int64_t id, const std::vector<std:
 TEST_CASE("vector set: elements are added, updated, listed and removed") {
     CommandRunner keel;
     check_exchanges(keel, {
-                              {"VADD k VALUES 2 3 0 a NOQUANT SETATTR {\"n\":1}", ":1", "vadd k"},
+                              {"VADD k VALUES 2 3 0 a NOQUANT SETATTR '{\"n\":1}'", ":1", "vadd k"},
                               {"VADD k VALUES 2 0 2 b NOQUANT CAS", ":1", "vadd k"},
                               {"VADD k VALUES 2 5 0 c NOQUANT", ":1", "vadd k"},
                               {"VADD k VALUES 2 -4 0 a NOQUANT", ":0", "vadd k"},
@@ -28,7 +28,7 @@ TEST_CASE("vector set: elements are added, updated, listed and removed") {
                               {"VSIM k ELE c WITHSCORES WITHATTRIBS", "c 1 nil b 0.5 nil a 0 {\"n\":1}"},
                               {"VSIM k VALUES 2 -1 0 EPSILON 0.5", "a b"},
                               {"VSIM k ELE c COUNT 1 FILTER .n", "a"},
-                              {"VSETATTR k b {\"n\":2}", ":1", "vsetattr k"},
+                              {"VSETATTR k b '{\"n\":2}'", ":1", "vsetattr k"},
                               {"VSIM k ELE c COUNT 1 FILTER .n TRUTH", "b"},
                               {"VRANGE k (a + 1", "b"},
                               {"VRANGE k [c [a", ""},
