@@ -73,7 +73,8 @@ def test_vector_sets_move(start, tmp_path, source_name, target_name):
     restored = start(target_name)
     for key in SETS:
         assert group.call(restored, "RESTORE", key, 0, group.call(source, "DUMP", key)) == "OK"
-    targets = [replica, restored, start(target_name, dir=tmp_path), start(target_name, dir=copy_aof(source, tmp_path / "aof"), appendonly="yes")]
+    targets = [replica, restored, start(target_name, dir=tmp_path),
+               start(target_name, dir=copy_aof(source, tmp_path / "aof"), appendonly="yes")]
 
     expected = content(source)
     for target in targets:

@@ -69,4 +69,5 @@ def exact_results(binary: str, data: VectorData) -> tuple[Results, Results]:
     with ExitStack() as stack:
         server = VectorServer(stack, binary, data)
         server.add(range(len(data.elements)), "NOQUANT", "M", 4, "EF", 4)
-        return server.search("TRUTH")[0], server.search("TRUTH", by_class=True)[0]
+        results = server.search("TRUTH")[0], server.search("TRUTH", by_class=True)[0]
+    return results

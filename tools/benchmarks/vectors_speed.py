@@ -24,6 +24,7 @@ from .launcher import temporary_directory
 from .machine import LOAD_CORE, SERVER_CORE, on_core
 from .options import BENCH_LOAD, KEEL_SERVER, PEERS, find_servers, positive
 from .recall_chart import Curves, Point, draw
+from .resp import Request
 from .results import print_markdown_table
 from .slice_timer import SliceTimer, compile_library
 from .vector_data import VectorData, bge_passages, clustered, fashion_images
@@ -114,7 +115,8 @@ def measure_churn(binary: str, data: VectorData) -> None:
         empty = server.used_memory()
 
         def state() -> list[str]:
-            return [*("%.4f" % server.point(exact, "EF", width).recall for width in (20, 100)), "%.2f" % ((server.used_memory() - empty) / 1e6)]
+            return [*("%.4f" % server.point(exact, "EF", width).recall for width in (20, 100)),
+                    "%.2f" % ((server.used_memory() - empty) / 1e6)]
 
         server.add(numbers)
         before = state()
@@ -139,11 +141,12 @@ def restart(server: VectorServer) -> float:
 def longest_slices(server: VectorServer, timer: SliceTimer) -> dict[str, float]:
     numbers = range(0, len(server.data.elements), 500)
     query = ("VSIM", KEY, "FP32", server.data.queries[0])
+    rows: dict[str, Sequence[Request]] = {
+        "pipelined VREM": [("VREM", KEY, number) for number in numbers], "pipelined VADD": [server.insertion(number) for number in numbers],
+        "pipelined VSIM": [query] * 500, "VSIM with TRUTH": [(*query, "TRUTH")], "VSIM with COUNT 20000": [(*query, "COUNT", 20000)],
+        "VRANGE of all": [("VRANGE", KEY, "-", "+")], "UNLINK": [("UNLINK", KEY)]}
     longest_ms = {}
-    for row, requests in {"pipelined VREM": [("VREM", KEY, number) for number in numbers],
-                          "pipelined VADD": [server.insertion(number) for number in numbers], "pipelined VSIM": [query] * 500,
-                          "VSIM with TRUTH": [(*query, "TRUTH")], "VSIM with COUNT 20000": [(*query, "COUNT", 20000, "WITHSCORES")],
-                          "VRANGE of all": [("VRANGE", KEY, "-", "+")], "UNLINK": [("UNLINK", KEY)]}.items():
+    for row, requests in rows.items():
         with timer.record() as slices_us:
             server.client.ping()
             server.run(requests, 100)
