@@ -5,6 +5,7 @@
 #include <cstring>
 #include <new>
 
+#include "datatypes/core/newest_part.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/entry.h"
 #include "protocol/base/check.h"
@@ -134,6 +135,7 @@ ValueRef Ref::make_value(Type original) const {
     KEEL_CHECK(!is_extension(original) || (traits() & kMaxSizeClass) == extension_form(original));
     Usage::Total& total = total_of(*this);
     ++total.keys;
+    if (original == Type::array) ArrayPart::add(1);
     if (is_large()) ++usage.large_keys;
     total.bytes += occupied_bytes(*this);
     if (is_on_disk()) usage.segment(location().segment()).live_bytes += location().bytes;
@@ -148,6 +150,7 @@ void Ref::destroy_value(const ValueRef& value) noexcept {
     owned.word_ = reinterpret_cast<std::uintptr_t>(value.payload);
     Usage::Total& total = total_of(owned);
     --total.keys;
+    if (value.form == kExtensionCode && cold_extension_type(value.payload) == Type::array) ArrayPart::add(-1);
     if (owned.is_large()) --usage.large_keys;
     total.bytes -= occupied_bytes(owned);
     if (owned.is_on_disk()) usage.segment(owned.location().segment()).live_bytes -= owned.location().bytes;

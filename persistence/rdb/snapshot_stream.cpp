@@ -161,8 +161,9 @@ Status KeyspaceStream::each_key(KeyVisitor visit) {
         std::size_t cold_keys = 0;
         each_entry(keyspace_.db(database.db), plan().slots, [&](const Entry& entry) {
             cold_keys += entry.is_cold() ? 1 : 0;
-            if (!status || entry.is_cold()) return;
+            if (!status) return;
             const Result<SavedKey> key = describe_key(plan(), keyspace_, database.db, entry);
+            if (key && entry.is_cold()) return;  // each_cold_key_of() relies on this check
             const auto save = [&](Saver& out) {
                 type_ops(entry.type()).save(entry.value(), key->header.tag, out).finish();
             };

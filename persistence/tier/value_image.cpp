@@ -62,7 +62,6 @@ cold::LoadedValue load_string(StringForm form, Bytes text) {
 }  // namespace
 
 bool has_image(const ValueRef& value) {
-    if (value.type == Type::array) return false;  // ArrayPart does not count cold values
     if (value.type == Type::cold || value.type == Type::stream || is_indexed(value.type)) return false;
     return !members_may_expire(value.type) || type_ops(value.type).next_deadline(value) == kNoDeadline;
 }

@@ -9,6 +9,7 @@ import peers
 from keel import keel_only, plain_only, wait_for
 from resp import Error
 from slicing import HOLD_US, at_once, set_delay, stat, wait_for_blocked
+from tiers import ALWAYS, tier_of
 
 pytestmark = keel_only
 
@@ -53,11 +54,16 @@ def test_a_reply_above_the_budget_becomes_an_error(c):
     assert "reply would be larger" in c("ARMGET", "k", *[0] * 200)
 
 
-def test_only_a_data_set_with_arrays_needs_rdb_version_14(start):
-    server = start()
+@pytest.mark.parametrize("tier", ["memory", "disk"])
+def test_only_a_data_set_with_arrays_needs_rdb_version_14(start, tier):
+    server = start(ALWAYS if tier == "disk" else {})
     with server.client() as c:
-        assert c.pipeline([["ARSET", "k", 0, "a"], ["SAVE"]]) == [1, "OK"]
+        assert c("ARSET", "k", 0, "a") == 1
+        wait_for(lambda: tier_of(c, "k") == tier)
+        assert c("SAVE") == "OK"
         assert server.text("dump.rdb").startswith("REDIS0014")
+        assert c.pipeline([["DEBUG", "RELOAD", "NOSAVE"], ["ARGET", "k", 0]]) == ["OK", b"a"]
+        wait_for(lambda: tier_of(c, "k") == tier)
         assert c("CONFIG", "SET", "rdb-compatible-with", "redis-7.4") == "OK"
         assert isinstance(c("SAVE"), Error) and "an array needs" in server.log()
         assert "an array needs" in c("DUMP", "k")

@@ -89,7 +89,7 @@ def test_all_types_give_the_same_replies(start, c):
             step(c)
             step(cold)
             cool_all(cold)
-            assert {name for name in value_types.TYPES if tier_of(cold, "{move}%s:small" % name) != "disk"} == {"stream", "series", "array"}
+            assert {name for name in value_types.TYPES if tier_of(cold, "{move}%s:small" % name) != "disk"} == {"stream", "series"}
             assert value_types.read_all(cold) == value_types.read_all(c)
             cool_all(cold)  # the reads have promoted the values
 
