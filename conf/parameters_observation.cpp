@@ -60,7 +60,7 @@ void add_latency(Rows& rows) {
         {},
         "Keyspace notifications to publish. Channels: K keyspace, E keyevent. Classes: g generic, $ string, l list, s "
         "set, h hash, z sorted set, t stream, x expired, e evicted, m key miss, n new key, o overwritten, c type "
-        "changed; A stands for g$lshztdxe. With h, the letters S, T, I and V enable four kinds of channels that also "
+        "changed; A stands for g$lshztdaxe. With h, the letters S, T, I and V enable four kinds of channels that also "
         "name the hash fields. The class d covers JSON, time series, filters and sketches; a covers arrays."));
 }
 

@@ -10,9 +10,6 @@ namespace {
 
 constexpr Bytes kUnsupportedCategories[] = {"search"};
 
-constexpr Bytes kVectorSetCommands[] = {"vadd",   "vcard",       "vdim",   "vemb", "vgetattr", "vinfo", "vismember",
-                                        "vlinks", "vrandmember", "vrange", "vrem", "vsetattr", "vsim"};
-
 constexpr Bytes kModuleCommandPrefixes[] = {"_ft",    "bf",      "cf",         "cms",  "ft", "json",
                                             "search", "tdigest", "timeseries", "topk", "ts"};
 
@@ -29,7 +26,7 @@ bool is_module_command(Bytes name) {
 
 }  // namespace
 
-bool is_unsupported_command(Bytes name) { return lists_name(kVectorSetCommands, name) || is_module_command(name); }
+bool is_unsupported_command(Bytes name) { return is_module_command(name); }
 
 bool is_unsupported_category(Bytes name) { return lists_name(kUnsupportedCategories, name); }
 

@@ -10,6 +10,8 @@ from resp import Error
 def test_built_in_modules_are_listed(c3):
     names = [b"ReJSON", b"timeseries", b"bf"]
     modules = [{b"name": name, b"ver": 80800, b"path": b"", b"args": []} for name in names]
+    modules.append({**modules[0], b"name": b"vectorset", b"ver": 1})
+    assert len(c3("COMMAND", "LIST", "FILTERBY", "MODULE", "vectorset")) == 13
     assert c3("MODULE", "LIST") == c3("HELLO")[b"modules"] == modules
     assert all(b"module:name=%s,ver=80800," % name in c3("INFO", "modules") for name in names)
     assert c3("COMMAND", "LIST", "FILTERBY", "MODULE", "search") == []

@@ -275,7 +275,7 @@ def test_data_of_modules_beside_the_keys_is_left_out(with_file, where):
 
 
 @pytest.mark.parametrize("part, words", [
-    (key(7, b"doc", module_id("vectorset")), ["vectorset", '"doc"']),
+    (key(7, b"doc", module_id("graphdata")), ["graphdata", '"doc"']),
     (b"\xf7" + module_id("MBbloom--") + b"\x02\x01\x09", ["MBbloom--", "damaged"]),
     (b"\xf3\x01" + struct.pack("<I", 5 << 8) + MODULE_DATA, ["'AAAF'", "may not be passed over"]),
     (key(6, b"doc", b""), ["module", '"doc"']),

@@ -225,24 +225,22 @@ def test_an_atomic_slot_migration_between_peers_replays(start, kind):
     assert syncs(first)[0] == 1 and failed_on_load(replica) == 0, replica.log()
 
 
-@pytest.mark.parametrize("cause", ["database", pytest.param("vector", marks=[keel.plain_only, pytest.mark.newest_peers])])
-def test_a_replica_backs_off_when_it_rejects_the_data_of_its_primary(start, cause):
-    source = primary(start, binary=peers.binary("redis-8.8") if cause == "vector" else None)
+def test_a_replica_backs_off_when_it_rejects_the_data_of_its_primary(start):
+    source = primary(start)
     replica = replica_of(start, source, {"databases": 2})
     linked(replica)
     with source.client() as c, replica.client() as r:
         c("SET", "kept", 1)
         together(source, replica)
-        commands = [["VADD", "vector", "VALUES", 2, 1, 1, "a"]] if cause == "vector" else [["SELECT", 5], ["SET", cause, 1]]
-        assert not isinstance(c.pipeline(commands)[-1], Error)
+        assert c.pipeline([["SELECT", 5], ["SET", "rejected", 1]]) == ["OK", "OK"]
         for attempts, delay in ((2, 30), (3, 60)):
             wait_for(lambda: "starts in %d s" % delay in replica.log() or syncs(source)[0] > attempts, 20, 0.05)
             assert syncs(source)[0] == attempts
             info = replication(replica)
-            assert delay / 2 < int(info["master_link_retry_in_seconds"]) <= delay and cause in info["master_link_error"]
+            assert delay / 2 < int(info["master_link_retry_in_seconds"]) <= delay and "database" in info["master_link_error"]
             assert r("GET", "kept") == b"1"
             if attempts == 3:
-                c("DEL", cause)
+                c("DEL", "rejected")
             r("REPLICAOF", "127.0.0.1", source.port)
     together(source, replica)
 

@@ -85,8 +85,9 @@ def test_a_write_keeps_the_ttl_and_the_key_expires(c, c3, kind):
 
 def test_acl_categories_and_key_permissions(server, c, kind):
     execute(c, kind.small)
-    for rules, may_read, may_write in [("~* +@all -@" + kind.category, False, False), ("~other +@all", False, False),
-                                       ("~* +@read", True, False), ("%R~k +@all", True, False), ("~k +@" + kind.category, True, True)]:
+    by_category = [("~* +@all -@" + kind.category, False, False), ("~k +@" + kind.category, True, True)] if kind.category else []
+    for rules, may_read, may_write in [("~other +@all", False, False), ("~* +@read", True, False), ("%R~k +@all", True, False),
+                                       ("~k +@write", False, True), *by_category]:
         assert c("ACL", "SETUSER", "ann", "reset", "on", ">secret", *rules.split()) == "OK"
         with server.client() as ann:
             assert ann("AUTH", "ann", "secret") == "OK"
@@ -94,12 +95,13 @@ def test_acl_categories_and_key_permissions(server, c, kind):
 
 
 def test_a_write_reaches_subscribers_trackers_and_watchers(server, c, c3, kind):
-    execute(c, kind.small + ";CONFIG SET notify-keyspace-events K" + kind.event_class)
+    execute(c, kind.small + ";CONFIG SET notify-keyspace-events K" + (kind.event_class or "A"))
     execute(c3, "CLIENT TRACKING ON;WATCH @;" + kind.read)
     with server.client() as subscriber:
         subscriber("SUBSCRIBE", "__keyspace@0__:k")
         execute(c, kind.read + ";" + kind.write)
-        assert subscriber.read()[2].decode() == request(kind.write)[0].lower()
+        c("PUBLISH", "__keyspace@0__:k", "no event")
+        assert subscriber.read()[2].decode() == (request(kind.write)[0].lower() if kind.event_class else "no event")
     assert c3.read() == [b"invalidate", [b"k"]]
     assert execute(c3, "MULTI;EXEC") == ["OK", None]
 

@@ -12,6 +12,7 @@ NUMBERS = range(20_000)
 ITEMS = " ".join("item:%d" % i for i in NUMBERS)
 PAIRS = " ".join("%d item:%d" % (i, i) for i in NUMBERS)
 SAMPLES = " ".join("@ %d %r" % (1000 + i, i ** 0.5) for i in NUMBERS)
+VECTORS = ";".join('VADD @ REDUCE 2 VALUES 3 %d 99 7 %0200d EF 16 SETATTR {"n":%d}' % (i, i, i) for i in range(400))
 DOCUMENT = json.dumps({"n": 1, "rows": [{"id": i, "text": "row:%060d" % i} for i in NUMBERS]}, separators=(",", ":"))
 
 
@@ -28,8 +29,8 @@ def execute(client, text, key="k"):
 @dataclasses.dataclass(frozen=True)
 class ValueType:
     name: str  # the reply to TYPE
-    category: str
-    event_class: str
+    category: str  # empty if it has none
+    event_class: str  # likewise
     small: str
     large: str  # at least 100 KB, and enough to be freed lazily
     write: str  # changes the reply to `read`; its event has the command's name
@@ -46,6 +47,8 @@ TYPES = {
     "string": ValueType("string", "string", "$", "SET @ a", "SETRANGE @ 9000000 a", "APPEND @ b", "GETRANGE @ -3 -1"),
     "array": ValueType("array", "array", "a", "ARINSERT @ a -7;ARSET @ 18446744073709551614 z", "ARMSET @ " + PAIRS,
                        "ARINSERT @ b", "ARGETRANGE @ 0 3"),
+    "vector-set": ValueType("vectorset", "", "", 'VADD @ REDUCE 2 VALUES 3 1 2 3 a SETATTR {"n":1}', VECTORS,
+                            'VADD @ REDUCE 2 VALUES 3 -3 0 1 b SETATTR {"n":1}', "VSIM @ VALUES 3 1 0 0 WITHSCORES FILTER .n==1"),
     "json": ValueType("ReJSON-RL", "json", "d", 'JSON.SET @ $ {"n":1,"a":[true,"x"]}', "JSON.SET @ $ " + DOCUMENT,
                       "JSON.SET @ $.n 2", "JSON.GET @ $.n"),
     "series": ValueType("TSDB-TYPE", "timeseries", "d", "TS.ADD @ 1 2.5 LABELS room lab", "TS.CREATE @ CHUNK_SIZE 256;TS.MADD " + SAMPLES,

@@ -22,7 +22,7 @@ from typing import Callable, Mapping, Sequence
 
 from .launcher import temporary_directory
 from .machine import LOAD_CORE, SERVER_CORE, on_core
-from .options import BENCH_LOAD, KEEL_SERVER, PEERS, find_servers, positive
+from .options import BENCH_LOAD, add_server_options, find_servers, positive
 from .recall_chart import Curves, Point, draw
 from .resp import Request
 from .results import print_markdown_table
@@ -177,14 +177,12 @@ def measure_million(binaries: Mapping[str, str], data: VectorData, rounds: int) 
 
 def main(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog="tools/bench vectors", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("--server", metavar="BINARY", default=KEEL_SERVER)
-    parser.add_argument("--redis88", metavar="BINARY", default=os.path.join(PEERS, "redis88-server"), help="'' for none")
+    add_server_options(parser, peers=["redis88"])
     parser.add_argument("--bge", metavar="DIRECTORY", type=Path, help="a clone of github.com/dssjon/bible-embeddings-bge-large")
     parser.add_argument("--only", nargs="+", choices=("real", "churn", "million"), default=("real", "churn", "million"))
     parser.add_argument("--scale", type=float, default=1, help="times 20,000 images and a million generated vectors")
     parser.add_argument("--rounds", type=positive, default=5)
     parser.add_argument("--chart", metavar="FILE", type=Path, help="write recall against CPU time as SVG")
-    parser.set_defaults(valkey="")  # it has no vector sets
     options = parser.parse_args(arguments)
     binaries = find_servers(options)
     os.sched_setaffinity(0, {LOAD_CORE})

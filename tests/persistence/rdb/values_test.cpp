@@ -326,12 +326,12 @@ TEST_CASE("rdb values: streams of five ages, with groups") {
 }
 
 TEST_CASE("rdb values: what keel does not have is refused by its name") {
-    // "vectorset" in six bits a letter, then the version of its format.
+    // "graphdata" in six bits a letter, then the version of its format.
     std::uint64_t id = 0;
     const Bytes letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    for (const char c : Bytes{"vectorset"}) id = id << 6 | letters.find(c);
+    for (const char c : Bytes{"graphdata"}) id = id << 6 | letters.find(c);
     CHECK(reason(RdbTag::module, RdbBytes{}.length(id << 10 | 3)) ==
-          "a value of the module type 'vectorset', which keel does not have");
+          "a value of the module type 'graphdata', which keel does not have");
     CHECK(reason(RdbTag::array, {}) == kCutShort.text);
     CHECK(reason(static_cast<RdbTag>(8), {}) == "a value of the unknown type 8");
     DumpRunner keel;
