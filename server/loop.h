@@ -33,6 +33,7 @@ class Loop {
     bool serve_meanwhile();
     void stop() { stopped_ = true; }
     [[nodiscard]] bool stopped() const { return stopped_; }
+    [[nodiscard]] bool has_replication_work() const { return replicates_; }
 
   private:
     void turn(bool may_wait);

@@ -10,7 +10,8 @@
 // The steps may read the value of `entry`, which is pinned, or whatever a PointInTimeScan of their own shows them. The first
 // step runs before reply() returns. They must keep no reference to the Context or to the arguments.
 //
-// They can pass a part of their work to a worker thread, and are resumed when it is done:
+// They can pass a part of their work to a worker thread, and are resumed when it is done. Until then, a write that cannot wait
+// makes the command run again:
 //
 //     out.worker_steps = search(index, results);
 //     co_await kEndOfStep;

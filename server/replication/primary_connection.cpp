@@ -96,9 +96,9 @@ bool PrimaryConnection::take_received() {
     const std::int64_t started_us = deps_.clock.steady_us();
     std::int64_t now_us = started_us;
     for (std::size_t share = 0; link_ != nullptr && !link_->received().empty() && !is_held_up();) {
-        // Beside slow clients, small steps must not make the stream fall behind.
-        const std::int64_t earned_us = share < kStepBytes ? stream_share_us(deps_.stats.loop.clients_us) : 0;
-        if (share >= kShareBytes || now_us - started_us >= std::max(kShareNs / 1000, earned_us)) return true;
+        const std::int64_t spent_us = now_us - started_us;
+        const bool has_had_share = share >= kShareBytes || spent_us * 1000 >= kShareNs;
+        if (has_had_share && spent_us >= stream_share_us(deps_.stats.loop.clients_us)) return true;
         const std::size_t taken = node_.link().take(link_->received(), node_.link().up() ? step_bytes_ : kStepBytes);
         if (link_ == nullptr) break;
         if (taken == 0) {  // a command that is longer than what is there

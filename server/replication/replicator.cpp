@@ -294,6 +294,8 @@ void Replicator::change_id() {
 
 void Replicator::apply_queued() { parts_->applier.apply_queued(); }
 
+bool Replicator::postpones_snapshots() const { return parts_->applier.postpones_snapshots(); }
+
 std::optional<repl::Place> Replicator::place() const { return parts_->node.place(parts_->deps.stream.selected()); }
 
 std::string Replicator::divergence_text() const { return parts_->node.divergence_text(); }

@@ -54,6 +54,7 @@ class Replicator final : public ReplicationHooks {
     void note_loaded(const aof::StreamPlace& place, int db) override;
     void forget_loaded() override;
     void apply_queued() override;
+    [[nodiscard]] bool postpones_snapshots() const override;
     [[nodiscard]] std::optional<repl::Place> place() const override;
     [[nodiscard]] std::string divergence_text() const override;
     [[nodiscard]] int relayed_db() const override;

@@ -189,6 +189,7 @@ bool StreamApplier::work() {
         queue_.select(waiting_db_);
         has_queue_failed_ = false;
         mode_ = Mode::queueing;
+        queueing_since_us_ = deps_.clock.steady_us();
         return true;
     }
     const std::int64_t until_us =
@@ -208,6 +209,12 @@ void StreamApplier::apply_queued() {
     while (!queue_.empty()) apply_first();
     wait_ = StreamWait::none;
     mode_ = Mode::direct;
+}
+
+bool StreamApplier::postpones_snapshots() const {
+    constexpr std::uint64_t kShortQueueBytes = std::uint64_t{32} * 1024;
+    constexpr std::int64_t kMaxDelayUs = 60'000'000;
+    return queued_bytes() > kShortQueueBytes && deps_.clock.steady_us() - queueing_since_us_ < kMaxDelayUs;
 }
 
 bool StreamApplier::must_first_wait() {

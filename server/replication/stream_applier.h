@@ -46,6 +46,8 @@ class StreamApplier final : public CommandApplier {
     bool work();
     // Applies the whole queue. That stalls the server until the readers of its keys have finished with them.
     void apply_queued();
+    // While the queue is long, but not indefinitely.
+    [[nodiscard]] bool postpones_snapshots() const;
     [[nodiscard]] ApplyQueue& queue() { return queue_; }
 
   private:
@@ -64,6 +66,7 @@ class StreamApplier final : public CommandApplier {
     const ReplicationDependencies& deps_;
     ApplyQueue queue_;
     Mode mode_ = Mode::direct;
+    std::int64_t queueing_since_us_ = 0;
     int waiting_db_ = 0;                 // of the last command that had to wait
     bool is_waiting_queueable_ = false;  // that command
     bool allows_waiting_ = true;

@@ -44,9 +44,13 @@ class SliceLane {
 
     // If a writer has waited for the last command, it gets further iterations: in all, kStreamShare times as many as that took.
     void prolong_pause() {
-        constexpr int kIterationsAhead = 3;  // enough for the next job of the writer to start
         for (; idle_iterations_ > 0 && idle_iterations_ < kIterationsAhead && pause_credit_ > 0; --pause_credit_)
             ++idle_iterations_;
+    }
+
+    // For a writer with a backlog: the pause continues until it has lasted `share` times as long as the writer has waited.
+    void prolong_pause_by_time(std::int64_t share) {
+        if (idle_iterations_ > 0 && paused_us_ < share * waited_us_) idle_iterations_ = kIterationsAhead;
     }
 
     // `turn` may take the lane. That of a write waits for the detached commands, whose pins could make it miss every turn.
@@ -59,9 +63,11 @@ class SliceLane {
     }
 
     // Once per event-loop iteration.
-    void work() {
+    void work(std::int64_t now_us) {
+        measure_pause(now_us);
         if (is_taken_) pause_credit_ += kStreamShare;
         if (idle_iterations_ > 0 && !is_draining()) --idle_iterations_;
+        if (idle_iterations_ == 0) measured_at_us_ = waited_us_ = paused_us_ = 0;
         if (idle_iterations_ > 0 || is_taken_ || queue_.empty() || is_draining()) return;
         const std::function<void()> turn = std::move(queue_.front().start);
         queue_.pop_front();
@@ -69,6 +75,8 @@ class SliceLane {
     }
 
   private:
+    static constexpr int kIterationsAhead = 3;  // enough for the next command or job of the writer to start
+
     struct Turn {
         std::uint64_t session_id;
         std::function<void()> start;
@@ -80,6 +88,14 @@ class SliceLane {
         return (is_taken_ || detached_ > 0) && (idle_iterations_ > 0 || (!queue_.empty() && queue_.front().is_write));
     }
 
+    void measure_pause(std::int64_t now_us) {
+        if (measured_at_us_ != 0) (is_draining() ? waited_us_ : paused_us_) += now_us - measured_at_us_;
+        measured_at_us_ = now_us;
+    }
+
+    std::int64_t measured_at_us_ = 0;  // 0 outside a pause
+    std::int64_t waited_us_ = 0;
+    std::int64_t paused_us_ = 0;
     std::deque<Turn> queue_;
     std::int64_t pause_credit_ = 0;  // in iterations
     int idle_iterations_ = 0;

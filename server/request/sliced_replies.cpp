@@ -50,9 +50,16 @@ class SlicedReplies::Job final : public ValuePin {
         return has_more;
     }
     void hurry() override { lane.pause_for_writer(); }
+    // A query can have seconds of work left, so it starts again after the write instead.
     void finish() override {
+        constexpr int kMaxRestarts = 2;
         recall_from_worker();
+        must_restart = !output_.worker_steps.has_ended() && !has_written() && restarts < kMaxRestarts;
         run_measured([this] {
+            if (must_restart) {
+                output_.worker_steps = {};
+                steps_ = {};
+            }
             for (output_.worker_steps.finish(); steps_.step();) output_.worker_steps.finish();
             return false;
         });
@@ -83,7 +90,7 @@ class SlicedReplies::Job final : public ValuePin {
     [[nodiscard]] bool has_written() const { return written_bytes_ != 0; }
     // An error could not follow the first byte of a bulk string.
     [[nodiscard]] bool may_write_first_byte() const {
-        return !has_written() && !reply_.muted() && kind_ != ReplyKind::bulk;
+        return !has_written() && !must_restart && !reply_.muted() && kind_ != ReplyKind::bulk;
     }
     void write_reply(Reply& out) {
         if (reply_.errors_written() != 0) return write_error(out);
@@ -103,6 +110,8 @@ class SlicedReplies::Job final : public ValuePin {
     OutputBuffer elements;
     Call request;
     std::uint64_t ticks = 0;  // of all its steps
+    int restarts = 0;
+    bool must_restart = false;
 
   private:
     void recall_from_worker() {
@@ -174,7 +183,9 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
                             absl::FunctionRef<Steps(SlicedOutput&)> start) {
     Lane& lane = lanes_[entry == nullptr ? 0 : 1];
     auto job = std::make_unique<Job>(session_of(cx), kind, cx.keyspace.views, lane.turns);
-    if (!lane.turns.is_free() && retried_ != &job->session) {
+    const bool has_turn = retried_ != nullptr && &retried_->session == &job->session;
+    if (has_turn) job->restarts = retried_->restarts;
+    if (!lane.turns.is_free() && !has_turn) {
         if (entry != nullptr) --cx.keyspace.counters.hits;  // its turn looks the key up again
         suspend(cx, *job);
         enqueue(lane, std::move(job));
@@ -199,6 +210,7 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
 void SlicedReplies::yield(const Context& cx) {
     if (cx.caller->deny_blocking || cx.caller->is_obeyed || retried_ != nullptr) return;
     Session& session = session_of(cx);
+    if (cx.command->is(Flag::write)) lanes_[1].turns.prolong_pause_by_time(1);
     if (session.parked == Parked::no && server_.clients.budget().spent()) session.parked = Parked::output;
 }
 
@@ -267,7 +279,9 @@ void SlicedReplies::requeue_postponed() {
 
 void SlicedReplies::run_slice() {
     if (requeue_us_ != kNeverUs && server_.clock.steady_us() >= requeue_us_) requeue_postponed();
-    for (Lane& lane : lanes_) lane.turns.work();
+    if (server_.role.is_replica && server_.loop.has_replication_work())
+        lanes_[1].turns.prolong_pause_by_time(kStreamShare);
+    for (Lane& lane : lanes_) lane.turns.work(server_.clock.steady_us());
     if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
     continue_detached();
@@ -277,7 +291,7 @@ void SlicedReplies::run_slice() {
 
 void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
     constexpr std::int64_t kPostponeUs = 10'000;
-    retried_ = &job->session;
+    retried_ = job.get();
     const bool is_postponed = server_.waiters.retry(job->session.id, job->request);
     retried_ = nullptr;
     if (!is_postponed) return;
@@ -287,7 +301,7 @@ void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
 
 void SlicedReplies::continue_running(Lane& lane) {
     if (detach_running(lane)) return;
-    if (!lane.running->run_slice(pacer_)) return complete(*take_running(lane));
+    if (!lane.running->run_slice(pacer_)) return complete(lane, take_running(lane));
     account_for(*lane.running);
 }
 
@@ -310,7 +324,7 @@ void SlicedReplies::continue_detached() {
         } else if (job.run_slice(pacer_)) {
             account_for(job);
         } else {
-            complete(*take_detached(i));
+            complete(lanes_[1], take_detached(i));
         }
     }
 }
@@ -334,7 +348,12 @@ void SlicedReplies::probe_connection(Job& job) {
     job.write_first_byte(session.reply);
 }
 
-void SlicedReplies::complete(Job& job) {
+void SlicedReplies::complete(Lane& lane, std::unique_ptr<Job> ended) {
+    Job& job = *ended;
+    if (job.must_restart) {
+        ++job.restarts;
+        return enqueue(lane, std::move(ended));
+    }
     Session& session = job.session;
     const std::uint64_t took_ns = CycleClock::ns(job.ticks);
     if (server_.call_recorder.wants(job.request, took_ns, job.elements.bytes()))

@@ -86,7 +86,7 @@ class SlicedReplies final : public Slicer {
     static std::unique_ptr<Job> take_running(Lane& lane);
     std::unique_ptr<Job> take_detached(std::size_t index);
     static void probe_connection(Job& job);
-    void complete(Job& job);
+    void complete(Lane& lane, std::unique_ptr<Job> ended);
 
     Server& server_;
     SlicePacer pacer_;
@@ -95,7 +95,7 @@ class SlicedReplies final : public Slicer {
     std::vector<std::unique_ptr<Job>> detached_;
     std::size_t next_lane_ = 0;
     std::int64_t requeue_us_ = kNeverUs;  // when the postponed jobs get another turn
-    const Session* retried_ = nullptr;    // its turn has come
+    const Job* retried_ = nullptr;        // its turn has come
     bool has_work_ = false;
 };
 

@@ -32,6 +32,8 @@ class ReplicationHooks {
 
     // Before the data is saved or reloaded: applies the commands that a replica has queued, which place() includes.
     virtual void apply_queued() = 0;
+    // That would stall the server now, so a snapshot that can wait should.
+    [[nodiscard]] virtual bool postpones_snapshots() const = 0;
     // The position of the data; none if no other server could continue from it.
     [[nodiscard]] virtual std::optional<repl::Place> place() const = 0;
     // Saved instead of place() by a replica whose data has diverged; otherwise empty.

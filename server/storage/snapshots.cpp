@@ -455,6 +455,7 @@ void Snapshots::cron() {
     // A restart from that snapshot would serve the imported slots with a part of their keys.
     if (has_partial_import_ && !is_importing(deps_.replay.ledger) && !deps_.append_log.on() && !deps_.settings.snapshot.save.empty())
         scheduled_ = true;
+    if (deps_.replication.postpones_snapshots()) return;
     if (may_retry() && (scheduled_ || save_point_reached())) static_cast<void>(start_child());
 }
 

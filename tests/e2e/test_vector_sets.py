@@ -4,11 +4,13 @@ import concurrent.futures
 import random
 import socket
 import struct
+import time
 
 import pytest
 
 import group
 from keel import keel_only, plain_only, wait_for
+from levels import voter_group
 from resp import Error, encode
 from slicing import HOLD_US, at_once, set_delay, stat, wait_for_blocked
 
@@ -102,15 +104,62 @@ def test_a_writer_waits_for_running_queries_but_not_for_later_ones(server, c):
         assert late.read() == c(*LONG) != before
 
 
-@pytest.mark.parametrize("write", [["FLUSHALL"], ["DEBUG", "RELOAD"], ["EVAL", UNDECLARED, 0, "VREM", "k", 7],
+@pytest.mark.parametrize("write", [["FLUSHALL"], ["DEBUG", "RELOAD"],
                                    ["CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1]], ids=lambda write: write[0])
-def test_a_query_sees_its_start_if_a_write_cannot_wait(server, c, write):
+def test_a_query_sees_its_start_if_its_set_is_removed(server, c, write):
     before = c(*LONG)
     with server.client() as reader:
         hold(c, reader)
-        assert c(*write) in ("OK", 1)
+        assert c(*write) == "OK"
         set_delay(c, 0)
         assert reader.read() == before
+
+
+def test_a_write_that_cannot_wait_restarts_a_query_twice(server, c):
+    nearest = at_once(c, "VSIM", "k", "ELE", 7, "TRUTH", "COUNT", 12)
+    with server.client() as reader:
+        hold(c, reader, command=LONG[:5])
+        for attempt in (1, 2, 3):
+            wait_for(lambda: stat(c, "total_worker_queries") >= attempt)
+            assert c("EVAL", UNDECLARED, 0, "VREM", "k", nearest[attempt]) == 1
+        assert reader.read() == nearest[:1] + nearest[3:]
+
+
+@pytest.mark.parametrize("writer", ["client", "stream"])
+def test_a_backlog_of_writes_gets_time_in_proportion_to_its_wait(start, server, c, writer):
+    """The second query is held, so writes that did not fit into the pause before it would never run."""
+    node = server if writer == "client" else group.replica_of(start, server)
+    with node.client() as admin, node.client() as first, node.client() as second:
+        wait_for(lambda: admin("VCARD", "k") == SIZE, 30)
+        started = time.monotonic()
+        c.pipeline(add(i, "EF", 1000) for i in range(SIZE, SIZE + 150))
+        needed = time.monotonic() - started
+        wait_for(lambda: admin("VCARD", "k") == SIZE + 150, 30)
+        first_id = first("CLIENT", "ID")
+        hold(admin, first)
+        c.send_raw(b"".join(encode(*add(i, "EF", 1000)) for i in range(SIZE + 150, SIZE + 300)))
+        time.sleep(1 + 4 * needed)
+        hold(admin, second)
+        assert admin("CLIENT", "KILL", "ID", first_id) == 1
+        wait_for(lambda: admin("VCARD", "k") == SIZE + 300, 30)
+
+
+@plain_only
+def test_a_save_point_waits_for_the_queue_of_a_voter(start, payload):
+    primary, voter, _ = voter_group(start)
+    with primary.client() as c, voter.client() as admin, voter.client() as reader:
+        assert c("RESTORE", "k", 0, payload) == "OK"
+        group.together(primary, voter)
+        hold(admin, reader)
+        received = stat(admin, "slave_read_repl_offset")
+        c.pipeline(add(SIZE + i, "EF", 16) for i in range(300))
+        wait_for(lambda: stat(admin, "slave_read_repl_offset") > received + 40_000, 30)
+        saves = stat(admin, "rdb_saves")
+        assert admin("CONFIG", "SET", "save", "1 1") == "OK"
+        time.sleep(2.2)
+        assert admin("VCARD", "k") == SIZE
+        set_delay(admin, 0)
+        wait_for(lambda: stat(admin, "rdb_saves") > saves, 30)
 
 
 def test_a_query_ends_with_its_client_and_with_the_server(server, c):
