@@ -13,6 +13,7 @@ namespace keel::hnsw {
 namespace {
 constexpr std::size_t kMinPageBytes = std::size_t{256} * 1024;
 constexpr std::size_t kMinRowsPerPage = 4;
+constexpr std::size_t kMinPageSlots = kMinSizeClassStep / sizeof(void*);  // so that memory() is exact
 // The last page grows by this fraction of all rows.
 constexpr std::size_t kGrowthDivisor = 128;
 }  // namespace
@@ -20,7 +21,9 @@ constexpr std::size_t kGrowthDivisor = 128;
 PagedRows::PagedRows(std::size_t row_bytes)
     : row_bytes_(static_cast<std::uint32_t>(row_bytes)),
       rows_per_page_(static_cast<std::uint32_t>(std::max(kMinPageBytes / row_bytes, kMinRowsPerPage))),
-      reciprocal_(std::numeric_limits<std::uint64_t>::max() / rows_per_page_ + 1) {}
+      reciprocal_(std::numeric_limits<std::uint64_t>::max() / rows_per_page_ + 1) {
+    pages_.reserve(kMinPageSlots);
+}
 
 std::size_t PagedRows::page_bytes() const { return round_to_size_class(std::size_t{rows_per_page_} * row_bytes_); }
 
@@ -56,7 +59,7 @@ void PagedRows::remove(std::uint32_t index) {
     if (rows_in_last_page() == 0) {
         pages_.pop_back();
         last_page_bytes_ = static_cast<std::uint32_t>(page_bytes());
-        if (pages_.size() < pages_.capacity() / 4) pages_.shrink_to_fit();
+        if (pages_.size() >= kMinPageSlots && pages_.size() < pages_.capacity() / 4) pages_.shrink_to_fit();
     } else if (2 * (std::size_t{size_} + 1) * row_bytes_ < last_page_bytes_) {
         resize_last_page();
     }

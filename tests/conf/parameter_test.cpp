@@ -266,7 +266,7 @@ TEST_CASE("parameter: keyspace events in the canonical order") {
     Trial trial{"notify-keyspace-events"};
     CHECK(trial.shown("KEA") == "AKE");
     CHECK(trial.shown("exzhsl$gK") == "g$lshzxeK");
-    CHECK(trial.shown("g$lshzxetd") == "A");
+    CHECK(trial.shown("g$lshzxetda") == "A");
     CHECK(trial.shown("KgEnmt") == "gtnKEm");
     CHECK(trial.shown("AKEmn") == "AnKEm");  // new keys are not among "all", and must survive a rewrite
     CHECK(trial.written() == Words{"\"AnKEm\""});
