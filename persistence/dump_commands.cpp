@@ -2,6 +2,7 @@
 #include "persistence/dump_commands.h"
 
 #include "conf/settings/snapshot.h"
+#include "datatypes/array/compatibility.h"
 #include "datatypes/command/peer_rules.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/command/value_replication.h"
@@ -233,6 +234,7 @@ Status DumpCommands::restore(Context& cx) {
         set_age(cx, *entry, options);
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, events::kRestore);
+        if (value.type == Type::array) ++array::g_changes;
         if (existing != nullptr) cx.overwrote(cx.db(), key.text, old_type, value.type);
         const bool is_replaced = !restored->is_portable && replicate_value(cx, cx.db(), *entry);
         if (!is_replaced && deadline != kNoDeadline && !options.absolute) replicate_moment(cx, deadline, words);

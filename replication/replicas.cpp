@@ -9,6 +9,7 @@
 
 #include "conf/settings/clients.h"
 #include "conf/settings/replication.h"
+#include "datatypes/array/compatibility.h"
 #include "datatypes/core/newest_part.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
@@ -146,10 +147,14 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
             replica.label(), position.id, position.offset, history_.id(), history_.offset(),
             before == nullptr ? "none" : before->id, before == nullptr ? 0 : history_.first());
     }
-    if (position.offset < field_ttls_end_ && !supports_field_ttls(replica))
+    if (position.offset < field_ttls_.end && !supports_field_ttls(replica))
         return fmt::format(
             "Partial resynchronization not accepted: the backlog has hash field TTLs, which replica {} does not "
             "support",
+            replica.name());
+    if (position.offset < arrays_.end && is_known_to_lack_arrays(replica))
+        return fmt::format(
+            "Partial resynchronization not accepted: the backlog has arrays, which replica {} does not support",
             replica.name());
     if (backlog_.can_read(position.offset)) return std::nullopt;
     return fmt::format(
@@ -198,19 +203,23 @@ bool Replicas::supports_field_ttls(const Replica& replica) const {
     return form_for(replica) != Snapshot::CompatibleWith::redis70;
 }
 
-void Replicas::detect_field_ttls() {
-    const std::uint64_t changes = host_.field_ttl_changes();
-    if (std::exchange(field_ttl_changes_, changes) != changes) field_ttls_end_ = backlog_.end();
+bool Replicas::is_known_to_lack_arrays(const Replica& replica) const {
+    return !replica.version.empty() && !array::is_supported_by(form_for(replica));
+}
+
+void Replicas::detect_feature_use() {
+    field_ttls_.update(host_.field_ttl_changes(), backlog_.end());
+    arrays_.update(host_.array_changes(), backlog_.end());
 }
 
 namespace {
 
-bool has_unsupported_arrays(const Replica& replica, Snapshot::CompatibleWith form) {
-    return ArrayPart::any() && replica.filter == SnapshotFilter::none && form != Snapshot::CompatibleWith::oldest &&
-           form != Snapshot::CompatibleWith::redis88;
-}
-
 std::string array_refusal(const Replica& replica) {
+    if (!replica.version.empty())
+        return fmt::format(
+            "replica {} does not support arrays. Delete the keys that SCAN with TYPE array lists, or replace the "
+            "replica with this release of keel",
+            replica.name());
     return fmt::format(
         "replica {} is not known to support arrays, which the data set has. If all Redis replicas run 8.8 or later, "
         "set 'rdb-compatible-with redis-8.8' on the primary",
@@ -226,16 +235,41 @@ std::string field_ttl_refusal(const Replica& replica, const std::optional<std::s
 
 }  // namespace
 
-Error Replicas::refuse(const Replica& replica) {
-    std::string why = has_unsupported_arrays(replica, form_for(replica))
-                          ? array_refusal(replica)
-                          : field_ttl_refusal(replica, host_.key_with_field_ttls());
-    constexpr std::int64_t kRemindUs = 60 * kSecondUs;
-    const std::int64_t now_us = clock_.steady_us();
-    if (why != last_refusal_ || now_us - refused_us_ >= kRemindUs) {  // it asks each second
-        refused_us_ = now_us;
-        log_warning("No synchronization: {}", why);
+std::optional<std::string> Replicas::snapshot_refusal(const Replica& replica) const {
+    if (ArrayPart::any() && replica.filter == SnapshotFilter::none && !array::is_supported_by(form_for(replica)))
+        return array_refusal(replica);
+    if (supports_field_ttls(replica)) return std::nullopt;
+    const std::optional<std::string> key = host_.key_with_field_ttls();
+    return key ? std::optional{field_ttl_refusal(replica, key)} : std::nullopt;
+}
+
+// Invariant 4.
+void Replicas::check_unsent_stream(Replica& replica) {
+    if (replica.offset < field_ttls_.end && !supports_field_ttls(replica))
+        return drop(replica, refuse(field_ttl_refusal(replica, host_.key_with_field_ttls())).text());
+    if (replica.offset >= arrays_.end || array::is_supported_by(form_for(replica))) return;
+    if (is_known_to_lack_arrays(replica)) return drop(replica, refuse(array_refusal(replica)).text());
+    if (!std::exchange(replica.has_array_warning, true))
+        log_warning("Replicating writes that Redis before 8.8 acknowledges but discards: {}", array_refusal(replica));
+}
+
+// The data can change between PSYNC and the snapshot, and a replica may delete its own data when the snapshot starts.
+void Replicas::drop_refused_waiters() {
+    for (Replica* const replica : all()) {
+        if (replica->state != Replica::State::waiting) continue;
+        if (const auto why = snapshot_refusal(*replica)) drop(*replica, refuse(*why).text());
     }
+}
+
+// A refused replica retries every second, so each text is logged once a minute.
+Error Replicas::refuse(std::string why) {
+    constexpr std::int64_t kRemindUs = 60 * kSecondUs;
+    constexpr std::size_t kMaxTexts = 256;
+    const std::int64_t now_us = clock_.steady_us();
+    const std::int64_t expired_us = now_us - kRemindUs;
+    std::erase_if(refusal_logged_us_, [expired_us](const auto& logged) { return logged.second <= expired_us; });
+    if (refusal_logged_us_.size() < kMaxTexts && refusal_logged_us_.try_emplace(why, now_us).second)
+        log_warning("No synchronization: {}", why);
     last_refusal_ = why;
     return Error{std::move(why)};
 }
@@ -244,14 +278,13 @@ Error Replicas::refuse(const Replica& replica) {
 
 bool Replicas::refuses(const Replica& replica, const Position& position) const {
     if (!position.id.empty() && !obstacle(replica, position)) return false;
-    if (has_unsupported_arrays(replica, form_for(replica))) return true;
-    return !supports_field_ttls(replica) && host_.key_with_field_ttls();
+    return snapshot_refusal(replica).has_value();
 }
 
 Status Replicas::sync(Replica& replica, const Position& position) {
-    detect_field_ttls();
-    if (refuses(replica, position)) return refuse(replica);
+    detect_feature_use();
     const auto why_all = position.id.empty() ? std::string{} : obstacle(replica, position);
+    if (const auto why = why_all ? snapshot_refusal(replica) : std::nullopt) return refuse(*why);
     const std::string name = replica.is_backup ? replica.label() : replica.name();
     const std::uint64_t counted = replica.is_backup ? 0 : 1;
     if (replica.is_backup)
@@ -434,6 +467,7 @@ SnapshotRequest Replicas::snapshot_request_of(const Replica& replica) const {
 
 // Replicas go before backups.
 void Replicas::maybe_begin_snapshot(std::int64_t now_us) {
+    drop_refused_waiters();
     const Replication& settings = settings_.replication;
     const auto waits = [](const auto& replica) { return replica->state == Replica::State::waiting; };
     const auto first = std::find_if(all().begin(), all().end(), waits);
@@ -571,11 +605,9 @@ void Replicas::feed(Replica& replica, std::size_t max_unsent) {
 }
 
 void Replicas::send() {
-    detect_field_ttls();
+    detect_feature_use();
     for (const auto& replica : replicas_) {
-        if (replica->state == Replica::State::online && replica->offset < field_ttls_end_ &&
-            !supports_field_ttls(*replica))
-            drop(*replica, refuse(*replica).text());
+        if (reads_stream(*replica)) check_unsent_stream(*replica);
         if (reads_stream(*replica)) feed(*replica, kMaxAhead);
     }
     if (backlog_.active()) limit_backlog();

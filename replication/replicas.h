@@ -23,6 +23,7 @@
 //   3. A replica goes on without a snapshot only if its position is in our history and the backlog has the rest.
 //
 //   4. Deadlines of hash fields never reach a replica that may not know them (supports_field_ttls()).
+//      Writes to arrays never reach a replica that is known to lack them.
 //   5. A backup (capa keel-backup) is served like a replica, but is in neither all() nor any count of replicas.
 //
 // Not here: sockets (Output), making a snapshot (Host).
@@ -30,6 +31,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -127,6 +129,7 @@ struct Replica {
     bool settling = false;          // it has the snapshot's end still to confirm, before the stream may follow
     bool stores_stream = false;     // until it has loaded the snapshot of its second connection: then it says so
     bool is_only_snapshot = false;  // nobody, or another connection, reads the stream behind it
+    bool has_array_warning = false;
 
     // Has the data, and follows.
     [[nodiscard]] std::uint64_t applied() const { return acked > queued_bytes ? acked - queued_bytes : 0; }
@@ -159,6 +162,8 @@ class Replicas {
         [[nodiscard]] virtual std::uint64_t field_ttl_changes() const { return 0; }
         // A key that has such deadlines; none: there is no such key.
         [[nodiscard]] virtual std::optional<std::string> key_with_field_ttls() const { return std::nullopt; }
+        // Grows when an array changes.
+        [[nodiscard]] virtual std::uint64_t array_changes() const { return 0; }
     };
 
     Replicas(Host& host, const History& history, Backlog& backlog, const SettingsView& settings, const Clock& clock,
@@ -245,6 +250,16 @@ class Replicas {
     void reset_figures() { figures_ = {}; }
 
   private:
+    // Where the stream last used a feature that some replicas lack.
+    struct FeatureUse {
+        std::uint64_t changes = 0;
+        std::uint64_t end = 0;  // at or after the end of that command
+
+        void update(std::uint64_t current_changes, std::uint64_t stream_end) {
+            if (changes != current_changes) *this = {current_changes, stream_end};
+        }
+    };
+
     [[nodiscard]] std::int64_t unacked_age_us(const Replica& replica, std::int64_t now_us) const;
     [[nodiscard]] std::optional<std::string> obstacle(const Replica& replica, const Position& position) const;
     void resume(Replica& replica, std::uint64_t offset);
@@ -254,8 +269,12 @@ class Replicas {
     [[nodiscard]] Snapshot::CompatibleWith form_for(const Replica& replica) const;
     void warn_of_omitted_state(const Replica& replica) const;
     [[nodiscard]] bool supports_field_ttls(const Replica& replica) const;
-    void detect_field_ttls();
-    Error refuse(const Replica& replica);
+    [[nodiscard]] bool is_known_to_lack_arrays(const Replica& replica) const;
+    void detect_feature_use();
+    [[nodiscard]] std::optional<std::string> snapshot_refusal(const Replica& replica) const;
+    void check_unsent_stream(Replica& replica);
+    void drop_refused_waiters();
+    Error refuse(std::string why);
     [[nodiscard]] SnapshotRequest snapshot_request_of(const Replica& replica) const;
     void maybe_begin_snapshot(std::int64_t now_us);
     void begin_snapshot(const SnapshotRequest& wish);
@@ -293,10 +312,10 @@ class Replicas {
     std::int64_t pinged_us_ = 0;
     std::int64_t waved_us_ = 0;  // replicas that wait for a snapshot were last sent a sign of life
     Figures figures_;
-    std::uint64_t field_ttl_changes_ = 0;
-    std::uint64_t field_ttls_end_ = 0;  // behind the last command of the stream that changed one
+    FeatureUse field_ttls_;
+    FeatureUse arrays_;
     std::string last_refusal_;
-    std::int64_t refused_us_ = 0;
+    std::map<std::string, std::int64_t> refusal_logged_us_;  // by text
 };
 
 }  // namespace keel::repl

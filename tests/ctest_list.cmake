@@ -294,7 +294,7 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_voters_membership test_consistency_clients test_store_faults)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_namespace_feed test_settings_cluster test_settings_comparison test_admission_matrix test_acl_databases
-               test_backup_cluster test_backup_moments test_backup_sources test_verify
+               test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection)

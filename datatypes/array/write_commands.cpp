@@ -2,6 +2,7 @@
 //
 // The commands that change an array. All are deterministic, and are propagated as they were received.
 #include "datatypes/array/commands.h"
+#include "datatypes/array/compatibility.h"
 #include "datatypes/array/ring.h"
 
 namespace keel::array {
@@ -29,6 +30,7 @@ Array* replace_array(Context& cx, const Key& key, Array replacement) {
 void report_changes(Context& cx, const Key& key, std::uint64_t changes) {
     cx.changed(key.text, Event{kNotifyArray, cx.command->spec().name});
     cx.effects.count(changes - 1);
+    ++g_changes;
 }
 
 Element next_element(Context& cx) {

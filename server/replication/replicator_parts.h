@@ -9,6 +9,7 @@
 #include <string>
 
 #include "conf/settings/process.h"
+#include "datatypes/array/compatibility.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/random.h"
 #include "replication/node.h"
@@ -88,6 +89,7 @@ struct Replicator::Parts final : repl::Node::Host {
     void append_record(Bytes record) override { deps.stream.tell_replicas(record); }
     [[nodiscard]] int stream_database() const override { return owner.relayed_db(); }
     [[nodiscard]] std::uint64_t field_ttl_changes() const override { return deps.keyspace.member_deadline_changes; }
+    [[nodiscard]] std::uint64_t array_changes() const override { return array::g_changes; }
     [[nodiscard]] std::optional<std::string> key_with_field_ttls() const override;
     void need_stream(bool needed) override {
         needs_stream = needed;

@@ -100,3 +100,57 @@ def test_a_redis_replica_is_refused_until_its_version_is_configured(start):
     assert group.call(server, "CONFIG", "SET", "rdb-compatible-with", "redis-8.8") == "OK"
     group.linked(replica)
     assert group.call(replica, "ARGET", "k", 7) == b"a"
+
+
+def request_sync_as_valkey(client, port):
+    assert client("REPLCONF", "listening-port", port, "capa", "eof", "version", "9.0.0") == "OK"
+    client.send("PSYNC", "?", -1)
+
+
+@plain_only
+@pytest.mark.newest_peers
+@pytest.mark.parametrize("command", ["ARSET", "RESTORE"])
+def test_a_valkey_replica_never_acknowledges_an_array(start, c, command):
+    assert c("ARSET", "k", 0, "a") == 1
+    server = group.primary(start)
+    replica = group.replica_of(start, server, binary=peers.binary("valkey-9.1"))
+    group.linked(replica)
+    with server.client() as writer:
+        assert writer.pipeline([["SET", "x", 1], ["WAIT", 1, 0]]) == ["OK", 1]
+        assert writer(command, "k", 0, c("DUMP", "k")) in (1, "OK")
+        assert writer("WAIT", 1, 200) == 0
+        assert "does not support arrays" in server.log()
+        assert writer.pipeline([["DEL", "k"], ["WAIT", 1, 0]]) == [1, 1]
+        assert (stat(writer, "sync_full"), stat(writer, "sync_partial_ok")) == (2, 0)
+
+
+@plain_only
+@pytest.mark.newest_peers
+def test_a_replica_of_unknown_version_stays_connected_with_one_warning(start):
+    server = group.primary(start)
+    group.linked(group.replica_of(start, server, binary=peers.binary("redis-8.8")))
+    with server.client() as c:
+        for index in range(3):
+            assert c.pipeline([["ARSET", "k", index, "a"], ["WAIT", 1, 0]]) == [1, 1]
+    assert server.log().count("not known to support arrays") == 1
+
+
+def test_an_array_written_during_the_sync_delay_prevents_the_snapshot(start):
+    server = start({"repl-diskless-sync-delay": 1000})
+    with server.client() as c, server.client() as replica:
+        request_sync_as_valkey(replica, 1)
+        wait_for(lambda: stat(c, "sync_full") == 1)
+        assert c.pipeline([["ARSET", "k", 0, "a"], ["CONFIG", "SET", "repl-diskless-sync-delay", 0]]) == [1, "OK"]
+        wait_for(lambda: "Disconnecting replica" in server.log())
+        assert "does not support arrays" in server.log() and "could not be created" not in server.log()
+
+
+def test_the_refusal_of_each_replica_is_logged_once(start):
+    server = start()
+    assert group.call(server, "ARSET", "k", 0, "a") == 1
+    for port in (1, 2, 1, 2):
+        with server.client() as replica:
+            request_sync_as_valkey(replica, port)
+            assert isinstance(replica.read(), Error)
+    assert server.log().count("No synchronization") == 2
+    assert "set 'rdb-compatible-with" not in server.log()
