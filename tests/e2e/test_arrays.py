@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+import backups
 import group
 import peers
 from keel import keel_only, plain_only, wait_for
@@ -154,3 +155,16 @@ def test_the_refusal_of_each_replica_is_logged_once(start):
             assert isinstance(replica.read(), Error)
     assert server.log().count("No synchronization") == 2
     assert "set 'rdb-compatible-with" not in server.log()
+
+
+@plain_only
+@pytest.mark.newest_peers
+def test_a_restore_into_valkey_rejects_only_the_arrays(start, archive):
+    server = start(backups.SERVER_CONFIG)
+    writer = archive.run(server)
+    backups.write(server, ["ARSET", "k", 0, "a"], ["MSET", *range(200)])
+    writer.stop()
+    valkey = start(binary=peers.binary("valkey-9.1"))
+    errors = archive.command("restore", "--into", backups.address(valkey), status=1).stderr
+    assert 'Cannot restore key "k"' in errors and "rejected 1 keys" in errors
+    assert group.call(valkey, "DBSIZE") == 100

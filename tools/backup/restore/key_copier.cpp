@@ -105,6 +105,10 @@ Status KeyCopier::forward_key(Key key, Destination::Node& node, Pipeline& pipeli
     KEEL_TRY(const ReplyValue expiry, source_.receive());
     KEEL_TRY(const std::string head, await_line(source_, g_interrupted));
     if (head == "$-1") return {};  // it has just expired
+    if (head.starts_with("-ERR ")) {
+        report_.add_rejected(key.name, Bytes{head}.substr(1));  // the destination's RDB format lacks the type
+        return {};
+    }
     const auto size = parse_unsigned(Bytes{head}.substr(1));
     if (expiry.is_error() || !size) return Error{fmt::format("cannot dump key {}: {}", quoted(key.name), head)};
 
