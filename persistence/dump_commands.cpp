@@ -3,6 +3,7 @@
 
 #include "conf/settings/snapshot.h"
 #include "datatypes/array/compatibility.h"
+#include "datatypes/array/type.h"
 #include "datatypes/command/peer_rules.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/command/value_replication.h"
@@ -217,6 +218,9 @@ Status DumpCommands::restore(Context& cx) {
     // Redis propagates the keys of an atomic slot migration with a checksum of zero.
     const bool no_checksum = cx.args.logged() && payload.ends_with(std::string(sizeof(std::uint64_t), '\0'));
     KEEL_TRY(rdb::check_footer(payload, cx.settings, !skip_checksums_ && !no_checksum));
+    if (payload.starts_with(static_cast<char>(RdbTag::array))) {
+        KEEL_TRY(array::check_creation(cx));
+    }
     std::string scratch;
     const Result<Restored> restored = load_payload(cx, payload, scratch);
     if (!restored) {

@@ -12,6 +12,8 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
+#include "datatypes/array/compatibility.h"
+#include "datatypes/core/newest_part.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
@@ -167,6 +169,13 @@ void apply_log_entry_limits(Server& server) {
         log->set_entry_limits(settings.entry_max_arguments, settings.entry_max_string_bytes);
 }
 
+void warn_of_unsavable_arrays(Server& server) {
+    if (!ArrayPart::any() || array::is_supported_by(server.settings.snapshot.compatible_with)) return;
+    log_warning(
+        "The data set has arrays, so snapshots will fail with this value of 'rdb-compatible-with'. Delete the arrays, "
+        "or set it to 'oldest' or 'redis-8.8'");
+}
+
 void follow_cluster(Server& server) {
     server.config.on_change({"cluster-bus-port-protected-mode", "tls-cluster"},
                             [&server] { return refuse_unsafe(server.settings); });
@@ -266,6 +275,7 @@ void follow_settings(Server& server) {
                             apply_consistency_settings);
     apply_now_and_on_change(server, {"maxmemory-policy", "import-mode"}, apply_eviction_settings);
     apply_now_and_on_change(server, {"slowlog-entry-max-argc", "slowlog-entry-max-string-len"}, apply_log_entry_limits);
+    apply_now_and_on_change(server, {"rdb-compatible-with"}, warn_of_unsavable_arrays);
     follow_memory(server);
     follow_clients(server);
     follow_cluster(server);

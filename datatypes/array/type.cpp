@@ -2,6 +2,7 @@
 //
 // The TypeOps of arrays.
 #include "datatypes/array/type.h"
+#include "datatypes/array/compatibility.h"
 
 #include "datatypes/array/commands.h"
 #include "datatypes/array/serde.h"
@@ -84,6 +85,13 @@ const TypeOps kOps{
 void add_commands(Registry& registry) {
     for (const auto family : {kWriteCommands, kReadCommands, kRangeCommands, kAggregateCommands, kInfoCommands})
         registry.add(family);
+}
+
+Status check_creation(const Context& cx) {
+    static constexpr ErrorText kCannotBeSaved{
+        "ERR an array cannot be saved unless 'rdb-compatible-with' is 'oldest' or 'redis-8.8'"};
+    if (is_supported_by(cx.settings.snapshot.compatible_with) || cx.caller->is_obeyed || cx.args.logged()) return {};
+    return kCannotBeSaved;
 }
 
 }  // namespace keel::array

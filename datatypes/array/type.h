@@ -11,4 +11,7 @@ namespace keel::array {
 extern const TypeOps kOps;
 void add_commands(Registry& registry);
 
+// Refuses a client's new array if `rdb-compatible-with` would make every later save fail.
+Status check_creation(const Context& cx);
+
 }  // namespace keel::array

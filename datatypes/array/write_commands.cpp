@@ -4,6 +4,7 @@
 #include "datatypes/array/commands.h"
 #include "datatypes/array/compatibility.h"
 #include "datatypes/array/ring.h"
+#include "datatypes/array/type.h"
 
 namespace keel::array {
 
@@ -16,7 +17,9 @@ constexpr ErrorText kRingSizeNotPositive{"ERR size must be positive"};
 
 Result<Array*> write_or_create(Context& cx, const Key& key) {
     KEEL_TRY(Array* const array, extension::write<Array>(cx, key));
-    return array != nullptr ? array : extension::create(cx, key, std::make_unique<Array>());
+    if (array != nullptr) return array;
+    KEEL_TRY(check_creation(cx));
+    return extension::create(cx, key, std::make_unique<Array>());
 }
 
 // The old array is freed like any overwritten value: in the background, if it is large.

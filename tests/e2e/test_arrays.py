@@ -168,3 +168,19 @@ def test_a_restore_into_valkey_rejects_only_the_arrays(start, archive):
     errors = archive.command("restore", "--into", backups.address(valkey), status=1).stderr
     assert 'Cannot restore key "k"' in errors and "rejected 1 keys" in errors
     assert group.call(valkey, "DBSIZE") == 100
+
+
+def test_only_clients_cannot_create_an_array_that_cannot_be_saved(start):
+    server = group.primary(start)
+    replica = group.replica_of(start, server, {"rdb-compatible-with": "valkey-9"})
+    group.linked(replica)
+    with server.client() as c:
+        assert c("ARSET", "k", 0, "a") == 1
+        payload = c("DUMP", "k")
+        assert c("RESTORE", "restored", 0, payload) == "OK"
+        assert c("CONFIG", "SET", "rdb-compatible-with", "valkey-9") == "OK"
+        for command in ("ARSET", "ARMSET", "ARINSERT", "ARRING", "RESTORE"):
+            assert "rdb-compatible-with" in str(c(command, "new", 1, payload))
+        assert "snapshots will fail" in server.log()
+        assert c.pipeline([["EXISTS", "new"], ["ARSET", "k", 1, "b"]]) == [0, 1]
+    group.together(server, replica)

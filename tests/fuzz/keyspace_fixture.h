@@ -22,7 +22,7 @@ namespace keel::fuzz {
 class KeyspaceFixture final : private KeyspaceListener {
   public:
     KeyspaceFixture() {
-        all_settings_.snapshot.compatible_with = Snapshot::CompatibleWith::redis74;
+        all_settings_.snapshot.compatible_with = Snapshot::CompatibleWith::redis88;
         // Bounds the size of filters and sketches. Nothing is evicted here.
         all_settings_.memory.max_bytes = 1 << 20;
         all_settings_.memory.policy = EvictionPolicy::allkeys_lru;
