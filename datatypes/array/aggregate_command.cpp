@@ -55,6 +55,23 @@ void reply_long_double(Reply& reply, long double number) {
     reply.bulk(Bytes{text.data(), static_cast<std::size_t>(size)});
 }
 
+// A number with a large exponent takes 50 times as long to parse as others. That cannot change whether a very short or
+// a long range is precomputed, so those are not read.
+std::uint64_t exponent_parsing_ns(const Array& array, Range range, std::uint64_t count) {
+    constexpr std::uint64_t kExponentNs = 5000;
+    constexpr std::uint64_t kMinCount = 200;
+    constexpr std::uint64_t kMaxCount = 10'000;
+    constexpr std::size_t kExponentChars = Bytes{"e-4900"}.size();
+    if (count < kMinCount || count > kMaxCount) return 0;
+    std::uint64_t total_ns = 0;
+    for (Scan scan{array, range}; scan.next();) {
+        const Bytes text = scan.element().text;
+        const Bytes tail = text.substr(text.size() - std::min(text.size(), kExponentChars));
+        if (std::ranges::any_of(tail, [](char c) { return to_lower(c) == 'e'; })) total_ns += kExponentNs;
+    }
+    return total_ns;
+}
+
 class Aggregation final : public Precomputation {
   public:
     // `array` may be null.
@@ -62,7 +79,12 @@ class Aggregation final : public Precomputation {
 
     [[nodiscard]] std::uint64_t estimated_ns() const override {
         constexpr std::uint64_t kParseNs = 100;
-        return request_.operation == Operation::used ? 0 : kParseNs * array_->count(request_.range);
+        constexpr std::uint64_t kByteNs = 1;
+        if (request_.operation == Operation::used) return 0;
+        const Range range = request_.range;
+        const std::uint64_t count = array_->count(range);
+        const std::uint64_t base_ns = kParseNs * count + kByteNs * array_->tree.memory(range);
+        return request_.operation == Operation::match ? base_ns : base_ns + exponent_parsing_ns(*array_, range, count);
     }
 
     Steps compute() override {

@@ -63,6 +63,21 @@ std::uint64_t Node::count_below(Index index) const {
     return count;
 }
 
+std::size_t Node::memory(Range range) const {
+    if (is_leaf()) {
+        const PackedView elements = leaf_.view();
+        const std::size_t from = elements.lower_bound(range.low());
+        const std::size_t to = elements.lower_bound(range.high() + 1);
+        const std::size_t blocks = leaf_.block_memory() == 0 ? 0 : elements.block_memory(from, to);
+        return elements.bytes_before(to) - elements.bytes_before(from) + blocks;
+    }
+    const std::size_t from = position_for(range.low());
+    const std::size_t to = position_for(range.high());
+    std::size_t bytes = child(from).memory(range);
+    for (std::size_t position = from + 1; position < to; ++position) bytes += child(position).memory_;
+    return to == from ? bytes : bytes + child(to).memory(range);
+}
+
 std::size_t Node::count_leaves() const {
     if (is_leaf()) return 1;
     if (child(0).is_leaf()) return children_->size();

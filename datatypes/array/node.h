@@ -30,6 +30,8 @@ class Node {
     [[nodiscard]] std::uint64_t count() const { return count_; }
     // Without the object itself.
     [[nodiscard]] std::size_t memory() const { return memory_; }
+    // Approximately that of the elements in the range.
+    [[nodiscard]] std::size_t memory(Range range) const;
     [[nodiscard]] std::uint64_t count_below(Index index) const;
     // Reads only the branches.
     [[nodiscard]] std::size_t count_leaves() const;

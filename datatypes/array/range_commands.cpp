@@ -27,8 +27,14 @@ Steps stop_at_budget(Steps steps, RequestBudget budget, Reply& reply) {
     }
 }
 
-// Replies with the items that `write` produces. That takes about as long as copying `work` elements of the array.
-Status reply_with_items(Context& cx, const Entry* entry, std::uint64_t work,
+// A reply takes about as long as copying this much.
+struct ReplyWork {
+    std::uint64_t elements = 0;
+    std::uint64_t bytes = 0;
+};
+
+// Replies with the items that `write` produces.
+Status reply_with_items(Context& cx, const Entry* entry, ReplyWork work,
                         absl::FunctionRef<Steps(SlicedOutput&)> write) {
     const auto write_at_once = [](Reply& reply, const auto& start) {
         DeferredLength header = reply.deferred_array();
@@ -37,8 +43,7 @@ Status reply_with_items(Context& cx, const Entry* entry, std::uint64_t work,
         header.end(out.length);
     };
     const Array* const array = array_in(entry);
-    const std::size_t element_bytes = array == nullptr ? 0 : array->memory() / array->count();
-    if (work < kLongReplyElements && work * element_bytes < kLongReplyBytes) {
+    if (work.elements < kLongReplyElements && work.bytes < kLongReplyBytes) {
         write_at_once(cx.reply(), write);
         return {};
     }
@@ -87,14 +92,23 @@ Steps write_ranges(const Array* array, Ranges ranges,
     }
 }
 
+Status reply_with_ranges(Context& cx, const Entry* entry, const Ranges& ranges) {
+    const Array* const array = array_in(entry);
+    ReplyWork work;
+    for (const Range range : ranges) {
+        work.elements += range.size();
+        if (array != nullptr) work.bytes += array->tree.memory(range);
+    }
+    return reply_with_items(cx, entry, work, [&](SlicedOutput& out) { return write_ranges(array, ranges, out); });
+}
+
 // ARGETRANGE key start end
 Status argetrange(Context& cx) {
     const Key key = cx.next_key();
     KEEL_TRY(const Range range, next_range(cx.args));
     KEEL_TRY(const Entry* const entry, read_entry(cx, key));
     if (range.size() > kMaxRangeItems) return kRangeTooLarge;
-    return reply_with_items(cx, entry, range.size(),
-                            [&](SlicedOutput& out) { return write_ranges(array_in(entry), {range}, out); });
+    return reply_with_ranges(cx, entry, {range});
 }
 
 // ARLASTITEMS key count [REV]
@@ -116,7 +130,7 @@ Status arlastitems(Context& cx) {
         std::ranges::reverse(ranges);
         std::ranges::transform(ranges, ranges.begin(), &Range::reversed);
     }
-    return reply_with_items(cx, entry, count, [&](SlicedOutput& out) { return write_ranges(array, ranges, out); });
+    return reply_with_ranges(cx, entry, ranges);
 }
 
 // ---- One item for each matching element
@@ -148,8 +162,9 @@ Status reply_with_matches(Context& cx, const Entry* entry, Search search) {
     const Array* const array = array_in(entry);
     if (array == nullptr) return reply_empty(cx);
     const std::uint64_t count = array->count(search.range);
-    const std::uint64_t work = search.filter ? count * search.filter->cost() : std::min(count, search.limit);
-    return reply_with_items(cx, entry, work,
+    if (count == 0) return reply_empty(cx);
+    const std::uint64_t elements = search.filter ? count * search.filter->cost() : std::min(count, search.limit);
+    return reply_with_items(cx, entry, {elements, array->tree.memory(search.range) / count * elements},
                             [&](SlicedOutput& out) { return write_matches(*array, std::move(search), out); });
 }
 

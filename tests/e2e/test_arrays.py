@@ -184,3 +184,15 @@ def test_only_clients_cannot_create_an_array_that_cannot_be_saved(start):
         assert "snapshots will fail" in server.log()
         assert c.pipeline([["EXISTS", "new"], ["ARSET", "k", 1, "b"]]) == [0, 1]
     group.together(server, replica)
+
+
+@pytest.mark.parametrize("command", ["ARGREP k 0 49 MATCH y", "ARGETRANGE k 0 49", "AROP k 50 1049 SUM"])
+def test_a_short_range_of_expensive_elements_runs_in_slices(c, c3, command):
+    fill(c)
+    assert c("ARSET", "k", 0, *["x" * 10_000] * 50, *["1e-4900"] * 1000) == 0
+    expected = at_once(c, *command.split())
+    set_delay(c, HOLD_US)
+    c.send(*command.split())
+    wait_for_blocked(c3, 1)
+    set_delay(c3, 0)
+    assert c.read() == expected
