@@ -21,7 +21,7 @@ constexpr ErrorText kBackreference{"ERR regular expression backreferences are no
 constexpr ErrorText kUnicodeClass{"ERR invalid regular expression: Unicode classes are not supported"};
 constexpr ErrorText kRegexTooComplex{"ERR regular expressions are too complex"};
 
-// The largest number in "n}", "n,}" or "n,m}".
+// The largest number in "n}", "n,}", ",m}" or "n,m}".
 std::size_t repetition_count(Bytes bounds) {
     std::uint16_t count = 0;
     const char* const next = std::from_chars(bounds.begin(), bounds.end(), count).ptr;
@@ -29,16 +29,51 @@ std::size_t repetition_count(Bytes bounds) {
     return count;
 }
 
-// RE2 would read the word boundaries \< and \> as literals.
-Result<std::string> translate_regex(Bytes pattern, std::size_t& repetitions) {
-    std::string translated{pattern};
-    for (std::size_t at = 0; at + 1 < pattern.size(); ++at) {
-        if (pattern[at] == '{') repetitions += repetition_count(pattern.substr(at + 1));
-        if (pattern[at] != '\\') continue;
-        char& escaped = translated[++at];
-        if (escaped >= '1' && escaped <= '9') return kBackreference;
-        if (to_lower(escaped) == 'p') return kUnicodeClass;  // slow to compile, and Redis has none
-        if (escaped == '<' || escaped == '>') escaped = 'b';
+// A quotation, an escape, a class name, the opening of brackets with a literal "]" after it, or else one byte.
+Bytes first_regex_token(Bytes rest, bool in_brackets) {
+    const auto through = [rest](Bytes end) {
+        return rest.substr(0, std::min(rest.find(end, 2), rest.size()) + end.size());
+    };
+    if (rest.starts_with("\\Q")) return through("\\E");
+    if (rest.starts_with('\\')) return rest.substr(0, 2);
+    if (in_brackets) return rest.starts_with("[:") && through("]").ends_with(":]") ? through("]") : rest.substr(0, 1);
+    if (rest.starts_with("[^]")) return rest.substr(0, 3);
+    return rest.substr(0, rest.starts_with("[]") ? 2 : 1);
+}
+
+// RE2 would read \< and \> as literals, and omit the vertical tab from \s.
+Result<Bytes> translate_escape(Bytes escape, bool in_brackets) {
+    const char escaped = escape[1];
+    if (escaped >= '1' && escaped <= '9') return kBackreference;
+    if (to_lower(escaped) == 'p') return kUnicodeClass;  // slow to compile, and Redis has none
+    if (escaped == 's') return Bytes{in_brackets ? "[:space:]" : "[[:space:]]"};
+    if (escaped == 'S') return Bytes{in_brackets ? "[:^space:]" : "[[:^space:]]"};
+    return !in_brackets && (escaped == '<' || escaped == '>') ? Bytes{"\\b"} : escape;
+}
+
+// Whether the text after a "{" is ",m}" or ",}". RE2 would read that as a literal.
+bool omits_lower_bound(Bytes bounds) {
+    const std::size_t end = bounds.find_first_not_of("0123456789", 1);
+    return bounds.starts_with(',') && end != Bytes::npos && bounds[end] == '}';
+}
+
+Result<std::string> translate_regex(Bytes rest, std::size_t& repetitions) {
+    std::string translated;
+    for (bool in_brackets = false; !rest.empty();) {
+        const Bytes token = first_regex_token(rest, in_brackets);
+        rest.remove_prefix(token.size());
+        if (token == "{") repetitions += repetition_count(rest);
+        if (token.starts_with('\\') && token.size() > 1) {
+            KEEL_TRY(const Bytes escape, translate_escape(token, in_brackets));
+            translated += escape;
+        } else if (in_brackets || token.starts_with('[')) {
+            translated += token;
+            in_brackets = token != "]";
+        } else if (static_cast<unsigned char>(token[0]) >= 0x80) {
+            translated.append("(?-i:").append(token).append(")");  // RE2 would fold a byte of UTF-8 as Latin-1
+        } else {
+            translated += token == "{" && omits_lower_bound(rest) ? "{0" : token;
+        }
     }
     return translated;
 }

@@ -196,3 +196,11 @@ def test_a_short_range_of_expensive_elements_runs_in_slices(c, c3, command):
     wait_for_blocked(c3, 1)
     set_delay(c3, 0)
     assert c.read() == expected
+
+
+@pytest.mark.parametrize(("pattern", "matching", "other"), [
+    ("xé", "Xé", "x㩀"), ("^a{,2}b", "aab", "aaab"), (r"[\<]", "<", "b"), (r"^\s$", "\v", "s"), (r"\S", "s", "\v"),
+    (r"[][:digit:]\>]\<a", ">a", "1a"), (r"\Q\<{,2}\E", r"\<{,2}", "<")])
+def test_regex_syntax_that_re2_reads_differently(c, pattern, matching, other):
+    assert c("ARSET", "k", 0, matching, other) == 2
+    assert c("ARGREP", "k", 0, 1, "RE", pattern, "NOCASE") == [0]
