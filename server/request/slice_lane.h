@@ -50,7 +50,10 @@ class SliceLane {
 
     // For a writer with a backlog: the pause continues until it has lasted `share` times as long as the writer has waited.
     void prolong_pause_by_time(std::int64_t share) {
-        if (idle_iterations_ > 0 && paused_us_ < share * waited_us_) idle_iterations_ = kIterationsAhead;
+        constexpr std::int64_t kGapDivisor = 16;  // its next write may first pass an I/O thread or the network
+        if (idle_iterations_ == 0 || paused_us_ >= share * waited_us_) return;
+        idle_iterations_ = kIterationsAhead;
+        min_pause_us_ = paused_us_ + waited_us_ / kGapDivisor;
     }
 
     // `turn` may take the lane. That of a write waits for the detached commands, whose pins could make it miss every turn.
@@ -66,8 +69,8 @@ class SliceLane {
     void work(std::int64_t now_us) {
         measure_pause(now_us);
         if (is_taken_) pause_credit_ += kStreamShare;
-        if (idle_iterations_ > 0 && !is_draining()) --idle_iterations_;
-        if (idle_iterations_ == 0) measured_at_us_ = waited_us_ = paused_us_ = 0;
+        if (idle_iterations_ > 0 && !is_draining() && paused_us_ >= min_pause_us_) --idle_iterations_;
+        if (idle_iterations_ == 0) measured_at_us_ = waited_us_ = paused_us_ = min_pause_us_ = 0;
         if (idle_iterations_ > 0 || is_taken_ || queue_.empty() || is_draining()) return;
         const std::function<void()> turn = std::move(queue_.front().start);
         queue_.pop_front();
@@ -96,6 +99,7 @@ class SliceLane {
     std::int64_t measured_at_us_ = 0;  // 0 outside a pause
     std::int64_t waited_us_ = 0;
     std::int64_t paused_us_ = 0;
+    std::int64_t min_pause_us_ = 0;
     std::deque<Turn> queue_;
     std::int64_t pause_credit_ = 0;  // in iterations
     int idle_iterations_ = 0;
