@@ -87,10 +87,10 @@ void ReadViews::detach(const KeyTable& table, std::uint64_t bytes, std::function
 void ReadViews::remove_pin(ValuePin& pin) {
     const auto found = pins_.find(pin.value_.payload);
     std::erase(found->second.holders, &pin);
+    if (std::ranges::none_of(found->second.holders, &ValuePin::delays_writers)) state_.release();
     if (!found->second.holders.empty()) return;
     if (found->second.is_adopted) lazy_free_.retire(pin.value_);
     state_.retained_bytes -= found->second.bytes;
-    state_.release();
     pins_.erase(found);
 }
 

@@ -93,8 +93,10 @@ class CountingPin final : public ValuePin {
         unpin();
     }
     [[nodiscard]] std::size_t count() const { return type_ops(pinned_value().type).count(pinned_value()); }
+    [[nodiscard]] bool delays_writers() const override { return is_delaying; }
     using ValuePin::unpin;
 
+    bool is_delaying = true;
     int hurries = 0;
     std::size_t count_at_finish = 0;
 };
@@ -115,6 +117,19 @@ TEST_CASE("value pin: a writer waits, or makes each holder finish") {
     CHECK(first.count_at_finish + second.count_at_finish == 6);
     CHECK(keel.keyspace.views.releases == 1);
     CHECK(keel.keyspace.views.databases == 0);
+}
+
+TEST_CASE("value pin: a writer is resumed when only pins remain that do not delay it") {
+    test::CommandRunner keel;
+    keel("SADD set a");
+    Database& db = keel.keyspace.db(0);
+    CountingPin reader{db, "set"};
+    CountingPin job{db, "set"};
+    job.is_delaying = false;
+    CHECK_FALSE(db.prepare_write(Key{"set"}));
+    reader.unpin();
+    CHECK(keel.keyspace.views.releases == 1);
+    CHECK(db.prepare_write(Key{"set"}));
 }
 
 TEST_CASE("value pin: the value outlives its key") {
