@@ -56,20 +56,22 @@ void reply_long_double(Reply& reply, long double number) {
 }
 
 // A number with a large exponent takes 50 times as long to parse as others. That cannot change whether a very short or
-// a long range is precomputed, so those are not read.
+// a long range is precomputed, so those are not read. The first elements stand for the rest.
 std::uint64_t exponent_parsing_ns(const Array& array, Range range, std::uint64_t count) {
     constexpr std::uint64_t kExponentNs = 5000;
+    constexpr std::uint64_t kSamples = 32;
     constexpr std::uint64_t kMinCount = 200;
     constexpr std::uint64_t kMaxCount = 10'000;
     constexpr std::size_t kExponentChars = Bytes{"e-4900"}.size();
     if (count < kMinCount || count > kMaxCount) return 0;
     std::uint64_t total_ns = 0;
-    for (Scan scan{array, range}; scan.next();) {
+    Scan scan{array, range};
+    for (std::uint64_t i = 0; i < kSamples && scan.next(); ++i) {
         const Bytes text = scan.element().text;
         const Bytes tail = text.substr(text.size() - std::min(text.size(), kExponentChars));
         if (std::ranges::any_of(tail, [](char c) { return to_lower(c) == 'e'; })) total_ns += kExponentNs;
     }
-    return total_ns;
+    return total_ns * count / kSamples;
 }
 
 class Aggregation final : public Precomputation {

@@ -112,6 +112,7 @@ class KeyspaceFixture final : private KeyspaceListener {
             case Type::bloom: return {{"BF.MADD", "k", "a", "b", "c"}, {"BF.INFO", "k"}, {"BF.SCANDUMP", "k", "1"}};
             case Type::cuckoo:
                 return {{"CF.INSERT", "k", "ITEMS", "a", "b", "a"}, {"CF.DEL", "k", "a"}, {"CF.COMPACT", "k"}};
+            case Type::cold: return {};  // the fixture has no tier
             case Type::vector_set:
                 return {{"VSIM", "k", "ELE", "a", "FILTER", ".n"}, {"VLINKS", "k", "a", "WITHSCORES"}, {"VADD", "k", "VALUES", "2", "1", "2", "b", "M", "4"},
                         {"VADD", "k", "VALUES", "2", "2", "1", "new", "M", "4"}, {"VREM", "k", "a"}, {"VREM", "k", "c"}};
