@@ -197,7 +197,7 @@ Steps find_neighbors(const Graph& graph, Placement& placement) {
         std::min<std::size_t>(std::clamp<std::size_t>(placement.width, graph.m(), kMaxPlacementWidth), graph.size());
     const unsigned top = std::min(placement.level, graph.level(graph.entry()));
     placement.layers.resize(top + 1);
-    Neighbor start = descend(graph, point, top);
+    Neighbor start = descend(graph, point, top, width);
     for (unsigned layer = top + 1; layer-- > 0;) {
         Neighbors& candidates = placement.layers[layer].candidates;
         KEEL_AWAIT(traverse(graph, point, layer, start, width, candidates));

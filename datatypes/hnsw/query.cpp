@@ -26,7 +26,7 @@ Steps keep_matches(Neighbors& nodes, NodeFilter& filter, std::size_t wanted) {
 Steps find_unfiltered(const Graph& graph, const char* point, std::size_t count, std::size_t width, Neighbors& out) {
     out.clear();
     if (estimate_traversal_ns(graph, width) < graph.size() * graph.space().distance_ns())
-        KEEL_AWAIT(traverse(graph, point, 0, descend(graph, point, 0), width, out));
+        KEEL_AWAIT(traverse(graph, point, 0, descend(graph, point, 0, width), width, out));
     if (out.size() < width) KEEL_AWAIT(scan(graph, point, nullptr, count, out));
     out.resize(count);
 }
@@ -55,7 +55,7 @@ Steps find_filtered(const Graph& graph, const Query& query, std::size_t count, s
     const std::size_t max_width = std::min<std::size_t>(query.max_tested, graph.size());
     for (width = std::max(width, wanted * kSamples / (matches + 1)); width < max_width; width *= kWidening) {
         if (kWidening * estimate_traversal_ns(graph, width) > scan_ns) break;
-        KEEL_AWAIT(traverse(graph, point, 0, descend(graph, point, 0), width, out));
+        KEEL_AWAIT(traverse(graph, point, 0, descend(graph, point, 0, width), width, out));
         KEEL_AWAIT(keep_matches(out, filter, wanted));
         if (out.size() == wanted) co_return out.resize(count);
     }

@@ -142,10 +142,18 @@ NodeId select_all(NodeId first, NodeId end, std::vector<NodeId>& nodes) {
 
 }  // namespace
 
-Neighbor descend(const Graph& graph, const char* point, unsigned layer) {
+// A greedy descent often ends in the wrong one of many similarly distant clusters. So the small layers get a narrow beam.
+Neighbor descend(const Graph& graph, const char* point, unsigned layer, std::size_t width) {
+    constexpr std::size_t kMaxUpperWidth = 16;
+    const std::size_t upper_width = std::min(width / 8, kMaxUpperWidth);
     Neighbor nearest{graph.entry(), graph.space().distance(point, graph.point(graph.entry()))};
     Neighbors measured;
-    for (unsigned above = graph.level(graph.entry()); above > layer;) {
+    unsigned above = graph.level(graph.entry());
+    for (; upper_width > 1 && above > std::max(layer, 1U); --above) {
+        traverse(graph, point, above, nearest, upper_width, measured).finish();
+        nearest = measured.front();
+    }
+    while (above > layer) {
         const std::span<const NodeId> links = graph.links(nearest.node(), above);
         measured.resize(links.size());
         graph.measure(point, links, measured.data());

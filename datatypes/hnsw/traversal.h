@@ -30,8 +30,8 @@ class NodeFilter {
     ~NodeFilter() = default;
 };
 
-// A start for a traversal of `layer`, found greedily on the layers above it. The graph must not be empty.
-[[nodiscard]] Neighbor descend(const Graph& graph, const char* point, unsigned layer);
+// A start for a traversal of `layer` with this width, found on the layers above it. The graph must not be empty.
+[[nodiscard]] Neighbor descend(const Graph& graph, const char* point, unsigned layer, std::size_t width);
 
 // A beam search. It finds fewer than `width` nodes only if no more are reachable from `start`.
 Steps traverse(const Graph& graph, const char* point, unsigned layer, Neighbor start, std::size_t width,

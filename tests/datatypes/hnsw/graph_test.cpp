@@ -35,7 +35,7 @@ void remove_node(Graph& graph, NodeId node) {
 
 Neighbors traverse_from_entry(const Graph& graph, const char* point, std::size_t width) {
     Neighbors found;
-    traverse(graph, point, 0, descend(graph, point, 0), width, found).finish();
+    traverse(graph, point, 0, descend(graph, point, 0, width), width, found).finish();
     return found;
 }
 
@@ -154,6 +154,15 @@ TEST_CASE("hnsw: tight clusters and identical vectors stay connected, also with 
             remove_node(graph, static_cast<NodeId>(random.below(graph.size())));
         if (step % 200 == 0) check_reciprocal_and_connected(graph);
     }
+}
+
+TEST_CASE("hnsw: the descent for a wide beam passes a local minimum") {
+    Graph graph{Space{2, Quantization::float32}, 4};
+    for (const float y : {1.0F, 2.0F, 0.0F}) graph.add(graph.space().encode({1, y}).data(), 2);
+    graph.link(0, 1, 2);
+    graph.link(1, 2, 2);
+    CHECK(descend(graph, graph.point(2), 0, 10).node() == 0);
+    CHECK(descend(graph, graph.point(2), 0, 100).node() == 2);
 }
 
 TEST_CASE("hnsw: a query on a disconnected graph returns enough nodes, and a narrow beam visits a large one") {
