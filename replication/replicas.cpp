@@ -207,6 +207,10 @@ bool Replicas::is_known_to_lack_arrays(const Replica& replica) const {
     return !replica.version.empty() && !array::is_supported_by(form_for(replica));
 }
 
+bool Replicas::waits_for_execution(const Replica& replica) const {
+    return host_.has_queued_commands() && (is_known_to_lack_arrays(replica) || !supports_field_ttls(replica));
+}
+
 void Replicas::detect_feature_use() {
     field_ttls_.update(host_.field_ttl_changes(), backlog_.end());
     arrays_.update(host_.array_changes(), backlog_.end());
@@ -608,7 +612,7 @@ void Replicas::send() {
     detect_feature_use();
     for (const auto& replica : replicas_) {
         if (reads_stream(*replica)) check_unsent_stream(*replica);
-        if (reads_stream(*replica)) feed(*replica, kMaxAhead);
+        if (reads_stream(*replica) && !waits_for_execution(*replica)) feed(*replica, kMaxAhead);
     }
     if (backlog_.active()) limit_backlog();
 }
@@ -621,7 +625,8 @@ void Replicas::flush_backups() {
 
 bool Replicas::has_more() const {
     return std::any_of(replicas_.begin(), replicas_.end(), [this](const auto& replica) {
-        return reads_stream(*replica) && replica->offset < backlog_.end() && replica->output->unsent() == 0;
+        return reads_stream(*replica) && replica->offset < backlog_.end() && replica->output->unsent() == 0 &&
+               !waits_for_execution(*replica);
     });
 }
 

@@ -164,6 +164,8 @@ class Replicas {
         [[nodiscard]] virtual std::optional<std::string> key_with_field_ttls() const { return std::nullopt; }
         // Grows when an array changes.
         [[nodiscard]] virtual std::uint64_t array_changes() const { return 0; }
+        // The end of the stream has not been executed, and so is missing from both counts.
+        [[nodiscard]] virtual bool has_queued_commands() const { return false; }
     };
 
     Replicas(Host& host, const History& history, Backlog& backlog, const SettingsView& settings, const Clock& clock,
@@ -256,6 +258,7 @@ class Replicas {
         std::uint64_t end = 0;  // at or after the end of that command
 
         void update(std::uint64_t current_changes, std::uint64_t stream_end) {
+            if (end > stream_end) end = 0;  // a full resync has replaced the history
             if (changes != current_changes) *this = {current_changes, stream_end};
         }
     };
@@ -270,6 +273,7 @@ class Replicas {
     void warn_of_omitted_state(const Replica& replica) const;
     [[nodiscard]] bool supports_field_ttls(const Replica& replica) const;
     [[nodiscard]] bool is_known_to_lack_arrays(const Replica& replica) const;
+    [[nodiscard]] bool waits_for_execution(const Replica& replica) const;
     void detect_feature_use();
     [[nodiscard]] std::optional<std::string> snapshot_refusal(const Replica& replica) const;
     void check_unsent_stream(Replica& replica);

@@ -90,6 +90,7 @@ struct Replicator::Parts final : repl::Node::Host {
     [[nodiscard]] int stream_database() const override { return owner.relayed_db(); }
     [[nodiscard]] std::uint64_t field_ttl_changes() const override { return deps.keyspace.member_deadline_changes; }
     [[nodiscard]] std::uint64_t array_changes() const override { return array::g_changes; }
+    [[nodiscard]] bool has_queued_commands() const override { return applier.queued_bytes() != 0; }
     [[nodiscard]] std::optional<std::string> key_with_field_ttls() const override;
     void need_stream(bool needed) override {
         needs_stream = needed;

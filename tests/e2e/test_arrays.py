@@ -8,6 +8,7 @@ import backups
 import group
 import peers
 from keel import keel_only, plain_only, wait_for
+from levels import voter_group
 from resp import Error
 from slicing import HOLD_US, at_once, set_delay, stat, wait_for_blocked
 from tiers import ALWAYS, tier_of
@@ -204,3 +205,35 @@ def test_a_short_range_of_expensive_elements_runs_in_slices(c, c3, command):
 def test_regex_syntax_that_re2_reads_differently(c, pattern, matching, other):
     assert c("ARSET", "k", 0, matching, other) == 2
     assert c("ARGREP", "k", 0, 1, "RE", pattern, "NOCASE") == [0]
+
+
+@plain_only
+@pytest.mark.newest_peers
+def test_an_array_of_an_earlier_history_does_not_disconnect_valkey(start):
+    server, other = group.primary(start), group.primary(start)
+    group.linked(group.replica_of(start, server))
+    with server.client() as c:
+        assert c.pipeline([["ARSET", "k", 0, "a" * 9000], ["DEL", "k"], ["WAIT", 1, 0]]) == [1, 1, 1]
+        assert c("REPLICAOF", "127.0.0.1", other.port) == "OK"
+        group.linked(server)
+        assert c("REPLICAOF", "NO", "ONE") == "OK"
+        group.linked(group.replica_of(start, server, binary=peers.binary("valkey-9.1")))
+    with server.client() as c:
+        assert c.pipeline([["SET", "x", 1], ["WAIT", 2, 0]]) == ["OK", 2]
+    assert "does not support arrays" not in server.log()
+
+
+@plain_only
+@pytest.mark.newest_peers
+def test_a_voter_does_not_relay_a_queued_array_to_valkey(start):
+    primary, voter, _ = voter_group(start)
+    valkey = group.replica_of(start, voter, binary=peers.binary("valkey-9.1"))
+    assert group.call(primary, "SET", "x", 0) == "OK"
+    group.together(primary, voter, valkey)
+    with primary.client() as c, voter.client() as admin:
+        assert admin("CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+        assert c.pipeline([["SET", "x", 1], ["ARSET", "k", 0, "a"]]) == ["OK", 1]
+        wait_for(lambda: stat(admin, "slave_read_repl_offset") >= stat(c, "master_repl_offset"))
+        assert admin("CLIENT", "UNPAUSE") == "OK"
+    voter.wait_log("does not support arrays")
+    assert "ARSET" not in valkey.log()
