@@ -30,9 +30,10 @@ namespace keel {
 enum class ReplyKind : std::uint8_t { array, map, set, bulk };
 
 struct SlicedOutput {
-    Reply& reply;            // for the elements, or the raw bytes of a bulk string; the header is added at the end
-    std::size_t length = 0;  // of the aggregate; a map counts pairs, and a bulk string bytes
-    Steps worker_steps{};    // they may use only the pinned value and their own data, and not the small heap
+    Reply& reply;                 // for the elements, or the raw bytes of a bulk string; the header is added at the end
+    std::size_t length = 0;       // of the aggregate; a map counts pairs, and a bulk string bytes
+    Steps worker_steps{};         // they may use only the pinned value and their own data, and not the small heap
+    bool avoids_workers = false;  // those steps run in slices too
 
     void append_to_bulk(Bytes bytes) {
         reply.raw(bytes);

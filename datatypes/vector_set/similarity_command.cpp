@@ -76,12 +76,9 @@ class SimilaritySearch {
     }
 
     static Steps reply_in_steps(std::unique_ptr<SimilaritySearch> self, SlicedOutput& out) {
-        if (self->may_use_worker_) {
-            out.worker_steps = std::move(self->steps_);
-            co_await kEndOfStep;
-        } else {
-            KEEL_AWAIT(std::move(self->steps_));
-        }
+        out.worker_steps = std::move(self->steps_);
+        out.avoids_workers = !self->may_use_worker_;
+        co_await kEndOfStep;
         if (self->has_timed_out_) co_return out.reply.error(kSearchTimedOut);
         out.length = self->reply_length(out.reply);
         StepMeter meter;

@@ -200,6 +200,7 @@ Status vsetattr(Context& cx) {
     if (element == nullptr) return {};
     set->set_attributes(element->node, attributes);
     cx.changed(key.text, kAttributesSet);
+    yield_to_other_clients(cx);
     return {};
 }
 

@@ -22,6 +22,8 @@ class SliceLane {
     [[nodiscard]] bool is_free() const { return !is_taken_ && queue_.empty() && idle_iterations_ == 0; }
     // Whether work() has something to do.
     [[nodiscard]] bool has_work() const { return !is_taken_ && !is_free() && !is_draining(); }
+    // How long a writer has been waiting for the commands that have started.
+    [[nodiscard]] std::int64_t waited_us() const { return waited_us_; }
 
     // If it is free, or in a turn.
     void take() {
@@ -53,7 +55,7 @@ class SliceLane {
         constexpr std::int64_t kGapDivisor = 16;  // its next write may first pass an I/O thread or the network
         if (idle_iterations_ == 0 || paused_us_ >= share * waited_us_) return;
         idle_iterations_ = kIterationsAhead;
-        min_pause_us_ = paused_us_ + waited_us_ / kGapDivisor;
+        min_pause_us_ = paused_us_ + std::min(waited_us_ / kGapDivisor, kMaxStreamShareUs);
     }
 
     // `turn` may take the lane. That of a write waits for the detached commands, whose pins could make it miss every turn.

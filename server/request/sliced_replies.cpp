@@ -12,6 +12,7 @@
 #include "conf/settings/search.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
 #include "protocol/base/memory_meter.h"
+#include "replication/node.h"
 #include "server/core/workers.h"
 #include "server/server.h"
 
@@ -19,6 +20,12 @@ namespace keel {
 
 namespace {
 constexpr ErrorText kDemotedDuringRead{"TRYAGAIN This server became a replica during the read"};
+constexpr ErrorText kQueryDelayedVoter{
+    "TRYAGAIN The query delayed replication on this voter. Send it to the primary or to a replica that does not vote"};
+
+bool is_voting_replica(const Server& server) {
+    return server.role.is_replica && server.replicator.node().voters().is_voter();
+}
 }  // namespace
 
 class SlicedReplies::Job final : public ValuePin {
@@ -49,26 +56,35 @@ class SlicedReplies::Job final : public ValuePin {
         if (!has_more) unpin();
         return has_more;
     }
-    void hurry() override { lane.pause_for_writer(); }
+    void hurry() override {
+        has_waiting_writer = true;
+        lane.pause_for_writer();
+    }
     // A query can have seconds of work left, so it starts again after the write instead.
     void finish() override {
         constexpr int kMaxRestarts = 2;
         recall_from_worker();
         must_restart = !output_.worker_steps.has_ended() && !has_written() && restarts < kMaxRestarts;
+        if (must_restart) return drop_steps();
+        if (is_on_voter) abort_query();
         run_measured([this] {
-            if (must_restart) {
-                output_.worker_steps = {};
-                steps_ = {};
-            }
             for (output_.worker_steps.finish(); steps_.step();) output_.worker_steps.finish();
             return false;
         });
         unpin();
     }
 
+    // Does nothing unless it has unfinished steps for a worker.
+    void abort_query() {
+        recall_from_worker();
+        if (output_.worker_steps.has_ended()) return;
+        drop_steps();
+        reply_.error(kQueryDelayedVoter);
+    }
+
     // Returns false if it has no steps for a worker, or no worker is idle.
     bool assign_to(Workers& workers, const SettingsView& settings) {
-        if (output_.worker_steps.has_ended()) return false;
+        if (output_.worker_steps.has_ended() || output_.avoids_workers) return false;
         workers.set_step_delay(settings.debug.slice_delay_us);
         assignment_ = workers.assign(output_.worker_steps, settings.search.workers);
         assigned_ticks_ = CycleClock::ticks();
@@ -110,10 +126,17 @@ class SlicedReplies::Job final : public ValuePin {
     OutputBuffer elements;
     Call request;
     std::uint64_t ticks = 0;  // of all its steps
+    bool has_waiting_writer = false;
+    bool is_on_voter = false;
     int restarts = 0;
     bool must_restart = false;
 
   private:
+    void drop_steps() {
+        output_.worker_steps = {};
+        steps_ = {};
+        unpin();
+    }
     void recall_from_worker() {
         if (std::exchange(assignment_, nullptr) != nullptr) ticks += CycleClock::ticks() - assigned_ticks_;
     }
@@ -191,6 +214,7 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
         enqueue(lane, std::move(job));
         return {};
     }
+    job->is_on_voter = is_voting_replica(server_);
     job->begin(cx.db(), entry, start);
     // Long enough for most commands to end in it, which saves their suspension.
     constexpr std::int64_t kFirstSliceUs = 200;
@@ -282,6 +306,7 @@ void SlicedReplies::run_slice() {
     if (server_.role.is_replica && server_.loop.has_replication_work())
         lanes_[1].turns.prolong_pause_by_time(kStreamShare);
     for (Lane& lane : lanes_) lane.turns.work(server_.clock.steady_us());
+    abort_queries_that_delay_voter();
     if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
     continue_detached();
@@ -312,6 +337,17 @@ bool SlicedReplies::detach_running(Lane& lane) {
     lane.turns.detach();
     detached_.push_back(std::move(lane.running));
     return true;
+}
+
+// A voter may have to apply its whole queue at once, or stop acknowledging until it has. So the queue must stay short.
+void SlicedReplies::abort_queries_that_delay_voter() {
+    constexpr std::int64_t kMaxDelayUs = 300'000;
+    if (lanes_[1].turns.waited_us() < kMaxDelayUs || !is_voting_replica(server_)) return;
+    const auto abort = [](const std::unique_ptr<Job>& job) {
+        if (job != nullptr && job->has_waiting_writer) job->abort_query();
+    };
+    abort(lanes_[1].running);
+    std::ranges::for_each(detached_, abort);
 }
 
 // A job may be removed meanwhile. One that is skipped for that reason continues in the next iteration.

@@ -81,6 +81,7 @@ class SlicedReplies final : public Slicer {
     void continue_running(Lane& lane);
     bool detach_running(Lane& lane);
     void continue_detached();
+    void abort_queries_that_delay_voter();
     void account_for(Job& job);
     void discard(std::unique_ptr<Job> job);
     static std::unique_ptr<Job> take_running(Lane& lane);

@@ -53,6 +53,13 @@ def hold(c, *clients, command=LONG):
         wait_for_blocked(c, blocked + 1)
 
 
+def pin(c, reader, command=LONG):
+    """Also waits until the command has left the queue."""
+    started = stat(c, "total_sliced_commands")
+    hold(c, reader, command=command)
+    wait_for(lambda: stat(c, "total_sliced_commands") > started)
+
+
 def test_a_filtered_query_returns_k_results_whenever_k_match(c):
     for expression, test in [(".axis == 3", lambda i: i % 10 == 3), (".id % 3", lambda i: i % 3), (".id > 4995", lambda i: i > 4995),
                              (".axis != 1 and .id % 500 == 2", lambda i: i % 500 == 2), (".none", lambda i: False)]:
@@ -109,7 +116,7 @@ def test_a_writer_waits_for_running_queries_but_not_for_later_ones(server, c):
 def test_a_query_sees_its_start_if_its_set_is_removed(server, c, write):
     before = c(*LONG)
     with server.client() as reader:
-        hold(c, reader)
+        pin(c, reader)
         assert c(*write) == "OK"
         set_delay(c, 0)
         assert reader.read() == before
@@ -136,7 +143,7 @@ def test_a_backlog_of_writes_gets_time_in_proportion_to_its_wait(start, server, 
         needed = time.monotonic() - started
         wait_for(lambda: admin("VCARD", "k") == SIZE + 150, 30)
         first_id = first("CLIENT", "ID")
-        hold(admin, first)
+        pin(admin, first)
         c.send_raw(b"".join(encode(*add(i, "EF", 1000)) for i in range(SIZE + 150, SIZE + 300)))
         time.sleep(1 + 4 * needed)
         hold(admin, second)
@@ -145,12 +152,18 @@ def test_a_backlog_of_writes_gets_time_in_proportion_to_its_wait(start, server, 
 
 
 @plain_only
-def test_a_save_point_waits_for_the_queue_of_a_voter(start, payload):
+def test_a_voter_ends_queries_that_delay_it_and_saves_after_its_queue(start, payload):
     primary, voter, _ = voter_group(start)
     with primary.client() as c, voter.client() as admin, voter.client() as reader:
         assert c("RESTORE", "k", 0, payload) == "OK"
         group.together(primary, voter)
-        hold(admin, reader)
+        for name, options in enumerate([[], ["NOTHREAD"]]):
+            pin(admin, reader, LONG + options)
+            assert c("VSETATTR", "k", name, "{}") == 1
+            wait_for(lambda: admin("VGETATTR", "k", name) == b"{}", 30)
+            set_delay(admin, 0)
+            assert reader.read().code == "TRYAGAIN"
+        pin(admin, reader, ["VRANGE", "k", "-", "+"])
         received = stat(admin, "slave_read_repl_offset")
         c.pipeline(add(SIZE + i, "EF", 16) for i in range(300))
         wait_for(lambda: stat(admin, "slave_read_repl_offset") > received + 40_000, 30)
@@ -164,11 +177,11 @@ def test_a_save_point_waits_for_the_queue_of_a_voter(start, payload):
 
 def test_a_query_ends_with_its_client_and_with_the_server(server, c):
     with server.client() as reader:
-        hold(c, reader)
+        pin(c, reader)
     assert c("VREM", "k", 1) == 1
     assert stat(c, "total_sliced_commands_cancelled") == 1
     with server.client() as reader:
-        hold(c, reader)
+        pin(c, reader)
         server.restart()
 
 
