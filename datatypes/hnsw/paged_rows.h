@@ -22,7 +22,6 @@ class PagedRows {
     explicit PagedRows(std::size_t row_bytes);
 
     [[nodiscard]] std::uint32_t size() const { return size_; }
-    [[nodiscard]] std::size_t row_bytes() const { return row_bytes_; }
     [[nodiscard]] std::size_t memory() const;
 
     [[nodiscard]] const char* operator[](std::uint32_t index) const { return find(index); }

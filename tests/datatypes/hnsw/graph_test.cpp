@@ -107,7 +107,8 @@ TEST_CASE("hnsw: extreme vectors keep their direction, and invalid ones have val
 
 TEST_CASE("hnsw: paged rows behave like a vector, and free their pages") {
     Random random{test_seed()};
-    PagedRows rows{GENERATE(8U, 3001U, 70'000U)};
+    const std::size_t row_bytes = GENERATE(8U, 3001U, 70'000U);
+    PagedRows rows{row_bytes};
     std::vector<std::uint64_t> model;
     for (int step = 0; step < 1000 || !model.empty(); ++step) {
         if (model.empty() || random.below(3) < (step < 1000 ? 2U : 1U)) {
@@ -119,7 +120,7 @@ TEST_CASE("hnsw: paged rows behave like a vector, and free their pages") {
             model[index] = model.back();
             model.pop_back();
         }
-        REQUIRE(rows.memory() <= 3 * (model.size() + 1) * rows.row_bytes() + 64);
+        REQUIRE(rows.memory() <= 3 * (model.size() + 1) * row_bytes + 64);
     }
 }
 
