@@ -25,6 +25,15 @@ namespace keel::repl {
 
 namespace {
 
+bool is_known_to_lack_arrays(const Replica& replica, Snapshot::CompatibleWith form) {
+    return !replica.version.empty() && !array::is_supported_by(form);
+}
+
+// Such a replica gets only commands that have been executed, because their features are unknown until then.
+bool lacks_a_feature(const Replica& replica, Snapshot::CompatibleWith form) {
+    return is_known_to_lack_arrays(replica, form) || form == Snapshot::CompatibleWith::redis70;
+}
+
 constexpr std::int64_t kSecondUs = 1'000'000;
 // What a replica's output holds at most: enough to keep the socket busy for a turn.
 constexpr std::size_t kMaxAhead = 1 << 20;
@@ -152,7 +161,7 @@ std::optional<std::string> Replicas::obstacle(const Replica& replica, const Posi
             "Partial resynchronization not accepted: the backlog has hash field TTLs, which replica {} does not "
             "support",
             replica.name());
-    if (position.offset < arrays_.end && is_known_to_lack_arrays(replica))
+    if (position.offset < arrays_.end && is_known_to_lack_arrays(replica, form_for(replica)))
         return fmt::format(
             "Partial resynchronization not accepted: the backlog has arrays, which replica {} does not support",
             replica.name());
@@ -203,14 +212,6 @@ bool Replicas::supports_field_ttls(const Replica& replica) const {
     return form_for(replica) != Snapshot::CompatibleWith::redis70;
 }
 
-bool Replicas::is_known_to_lack_arrays(const Replica& replica) const {
-    return !replica.version.empty() && !array::is_supported_by(form_for(replica));
-}
-
-bool Replicas::waits_for_execution(const Replica& replica) const {
-    return host_.has_queued_commands() && (is_known_to_lack_arrays(replica) || !supports_field_ttls(replica));
-}
-
 void Replicas::detect_feature_use() {
     field_ttls_.update(host_.field_ttl_changes(), backlog_.end());
     arrays_.update(host_.array_changes(), backlog_.end());
@@ -252,17 +253,10 @@ void Replicas::check_unsent_stream(Replica& replica) {
     if (replica.offset < field_ttls_.end && !supports_field_ttls(replica))
         return drop(replica, refuse(field_ttl_refusal(replica, host_.key_with_field_ttls())).text());
     if (replica.offset >= arrays_.end || array::is_supported_by(form_for(replica))) return;
-    if (is_known_to_lack_arrays(replica)) return drop(replica, refuse(array_refusal(replica)).text());
+    if (is_known_to_lack_arrays(replica, form_for(replica)))
+        return drop(replica, refuse(array_refusal(replica)).text());
     if (!std::exchange(replica.has_array_warning, true))
         log_warning("Replicating writes that Redis before 8.8 acknowledges but discards: {}", array_refusal(replica));
-}
-
-// The data can change between PSYNC and the snapshot, and a replica may delete its own data when the snapshot starts.
-void Replicas::drop_refused_waiters() {
-    for (Replica* const replica : all()) {
-        if (replica->state != Replica::State::waiting) continue;
-        if (const auto why = snapshot_refusal(*replica)) drop(*replica, refuse(*why).text());
-    }
 }
 
 // A refused replica retries every second, so each text is logged once a minute.
@@ -471,7 +465,11 @@ SnapshotRequest Replicas::snapshot_request_of(const Replica& replica) const {
 
 // Replicas go before backups.
 void Replicas::maybe_begin_snapshot(std::int64_t now_us) {
-    drop_refused_waiters();
+    // The data can change between PSYNC and the snapshot, and a replica may delete its own data when the snapshot starts.
+    for (Replica* const replica : all()) {
+        if (replica->state != Replica::State::waiting) continue;
+        if (const auto why = snapshot_refusal(*replica)) drop(*replica, refuse(*why).text());
+    }
     const Replication& settings = settings_.replication;
     const auto waits = [](const auto& replica) { return replica->state == Replica::State::waiting; };
     const auto first = std::find_if(all().begin(), all().end(), waits);
@@ -612,7 +610,8 @@ void Replicas::send() {
     detect_feature_use();
     for (const auto& replica : replicas_) {
         if (reads_stream(*replica)) check_unsent_stream(*replica);
-        if (reads_stream(*replica) && !waits_for_execution(*replica)) feed(*replica, kMaxAhead);
+        if (reads_stream(*replica) && !(host_.has_queued_commands() && lacks_a_feature(*replica, form_for(*replica))))
+            feed(*replica, kMaxAhead);
     }
     if (backlog_.active()) limit_backlog();
 }
@@ -626,7 +625,7 @@ void Replicas::flush_backups() {
 bool Replicas::has_more() const {
     return std::any_of(replicas_.begin(), replicas_.end(), [this](const auto& replica) {
         return reads_stream(*replica) && replica->offset < backlog_.end() && replica->output->unsent() == 0 &&
-               !waits_for_execution(*replica);
+               !(host_.has_queued_commands() && lacks_a_feature(*replica, form_for(*replica)));
     });
 }
 

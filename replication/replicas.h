@@ -272,12 +272,9 @@ class Replicas {
     [[nodiscard]] Snapshot::CompatibleWith form_for(const Replica& replica) const;
     void warn_of_omitted_state(const Replica& replica) const;
     [[nodiscard]] bool supports_field_ttls(const Replica& replica) const;
-    [[nodiscard]] bool is_known_to_lack_arrays(const Replica& replica) const;
-    [[nodiscard]] bool waits_for_execution(const Replica& replica) const;
     void detect_feature_use();
     [[nodiscard]] std::optional<std::string> snapshot_refusal(const Replica& replica) const;
     void check_unsent_stream(Replica& replica);
-    void drop_refused_waiters();
     Error refuse(std::string why);
     [[nodiscard]] SnapshotRequest snapshot_request_of(const Replica& replica) const;
     void maybe_begin_snapshot(std::int64_t now_us);

@@ -45,14 +45,13 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       orders_(deps, rules_),
       transfers_(deps, rules_) {
     deps.replicator.set_cluster_checks(
-        [this] { return rules_.is_primary_verified(); },
+        [this] { return rules_.nodes().self().id; }, [this] { return rules_.is_primary_verified(); },
         [this] {
             const repl::VoterList& voters = deps_.replicator.node().voters().record().voters;
             // A single voter has no successor to elect.
             return voters.all.size() == 1 || cluster::can_elect_successor(rules_.nodes(), voters.majority());
         },
         [this] { return static_cast<bool>(file_.last()); });
-    deps.replicator.set_cluster_node_id([this] { return rules_.nodes().self().id; });
     deps.replicator.set_shutdown_failover_handler([this](Bytes primary_id, Bytes replica_id) {
         // A partial resync can deliver the request of an earlier primary.
         if (primary_id == primary_id_) handle_shutdown_failover(replica_id);

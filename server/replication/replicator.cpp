@@ -73,8 +73,9 @@ void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
         history ? repl::Place{std::move(*history), db} : repl::parse_modified(place.history, place.offset, db);
 }
 
-void Replicator::set_cluster_checks(std::function<bool()> is_reachable, std::function<bool()> is_replaceable,
-                                    std::function<bool()> can_vote) {
+void Replicator::set_cluster_checks(std::function<std::string()> node_id, std::function<bool()> is_reachable,
+                                    std::function<bool()> is_replaceable, std::function<bool()> can_vote) {
+    parts_->get_cluster_node_id = std::move(node_id);
     parts_->is_primary_reachable = std::move(is_reachable);
     parts_->is_failover_possible = std::move(is_replaceable);
     parts_->can_vote_in_cluster = std::move(can_vote);
@@ -88,8 +89,6 @@ repl::VoterGroup::ClusterFailover Replicator::Parts::cluster_failover() const {
 void Replicator::set_cluster_primary(const repl::Address* primary) {
     parts_->cluster_primary = primary != nullptr ? std::optional{*primary} : std::nullopt;
 }
-
-void Replicator::set_cluster_node_id(std::function<std::string()> id) { parts_->get_cluster_node_id = std::move(id); }
 
 void Replicator::set_shutdown_failover_handler(std::function<void(Bytes, Bytes)> handler) {
     parts_->shutdown_failover_handler = std::move(handler);

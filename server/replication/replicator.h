@@ -68,10 +68,8 @@ class Replicator final : public ReplicationHooks {
     // Cluster mode: the replica connects to its primary only while `is_reachable` returns true.
     // `is_replaceable`: the cluster could elect another primary for this shard now.
     // `can_vote`: nodes.conf is writable. Otherwise this voter's disk counts as failed.
-    void set_cluster_checks(std::function<bool()> is_reachable, std::function<bool()> is_replaceable,
-                            std::function<bool()> can_vote);
-    // Cluster mode: the id that the replica reports to its primary.
-    void set_cluster_node_id(std::function<std::string()> id);
+    void set_cluster_checks(std::function<std::string()> node_id, std::function<bool()> is_reachable,
+                            std::function<bool()> is_replaceable, std::function<bool()> can_vote);
     // Cluster mode: receives the node ids of a primary that shuts down and of the replica that it has chosen.
     void set_shutdown_failover_handler(std::function<void(Bytes primary, Bytes replica)> handler);
     // Cluster mode: the primary of this node's shard. A voter leaves its group if that primary is not in it.
