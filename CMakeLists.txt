@@ -32,6 +32,8 @@ pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash>=0.8.0)
 find_package(absl REQUIRED)
 find_library(LZF lzf REQUIRED)
 find_library(RE2 re2 REQUIRED)
+find_library(STEMMER stemmer REQUIRED)
+find_library(UTF8PROC utf8proc REQUIRED)
 # Lua 5.1 built as C++: its errors are exceptions, which end our frames in order. The archive spares a jump through the
 # linker's table for each of the many calls; where there is none the shared library does as well.
 pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1-c++)
@@ -213,7 +215,7 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       target_compile_options(keel_datatypes PRIVATE -ffp-contract=off)
       target_link_libraries(keel_datatypes PUBLIC ${LZF})
       target_link_libraries(keel_datatypes INTERFACE $<LINK_ONLY:absl::time>)
-      target_link_libraries(keel_datatypes PRIVATE ${RE2})
+      target_link_libraries(keel_datatypes PRIVATE ${RE2} ${STEMMER} ${UTF8PROC})
     endif()
     if(folder STREQUAL "persistence")
       if(KEEL_SANITIZE MATCHES "thread")

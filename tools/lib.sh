@@ -41,6 +41,8 @@ BUILD_NEEDS=(
     "zstd                      | has_header zstd.h                      | libzstd-dev"
     "liblzf                    | has_header liblzf/lzf.h lzf.h          | liblzf-dev"
     "RE2                       | has_header re2/re2.h                   | libre2-dev"
+    "Snowball stemmers         | has_header libstemmer.h                | libstemmer-dev"
+    "utf8proc                  | has_header utf8proc.h                  | libutf8proc-dev"
     "time zones (time series)  | test -e /usr/share/zoneinfo/Europe/Berlin | tzdata"
     "Lua 5.1, built as C++     | has_header lua5.1/lua.hpp              | liblua5.1-0-dev"
     "Catch2                    | has_header catch2/catch.hpp catch2/catch_all.hpp | catch2"

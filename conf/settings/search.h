@@ -7,9 +7,14 @@
 
 namespace keel {
 
+enum class TimeoutPolicy : std::uint8_t { fail, return_partial };
+
 struct SearchSettings {
     std::uint32_t workers = 4;
     std::int32_t time_limit_ms = 30'000;  // 0: none
+    std::int32_t timeout_ms = 0;          // of a query without TIMEOUT; 0: only the time limit
+    TimeoutPolicy on_timeout = TimeoutPolicy::fail;
+    std::int32_t default_dialect = 1;
     bool vector_sets_avoid_workers = false;
 };
 

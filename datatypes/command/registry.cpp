@@ -73,6 +73,7 @@ constexpr std::array kCategoryNames = std::to_array<Named<Category>>({
     {Category::topk, "topk"},
     {Category::tdigest, "tdigest"},
     {Category::array, "array"},
+    {Category::search, "search"},
 });
 
 constexpr std::array kCategories = [] {
@@ -98,7 +99,7 @@ constexpr std::array kUseNames = std::to_array<Named<Use>>({
 constexpr std::array<Bytes, 26> kGroupNames = {
     "generic", "string",    "list",        "set",     "sorted-set", "hash", "pubsub", "transactions", "connection",
     "server",  "scripting", "hyperloglog", "cluster", "sentinel",   "geo",  "stream", "bitmap",
-    "json",    "timeseries", "bf", "cf", "cms", "topk", "tdigest", "vector_set", "array",
+    "json",    "timeseries", "bf", "cf", "cms", "topk", "tdigest", "vector_set", "array", "search",
 };
 
 // Categories that follow from the flags, as Redis derives them.

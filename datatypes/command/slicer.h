@@ -27,13 +27,15 @@
 
 namespace keel {
 
-enum class ReplyKind : std::uint8_t { array, map, set, bulk };
+// `whole`: the steps write the header too. They may clear their output and start again.
+enum class ReplyKind : std::uint8_t { array, map, set, bulk, whole };
 
 struct SlicedOutput {
     Reply& reply;                 // for the elements, or the raw bytes of a bulk string; the header is added at the end
     std::size_t length = 0;       // of the aggregate; a map counts pairs, and a bulk string bytes
     Steps worker_steps{};         // they may use only the pinned value and their own data, and not the small heap
     bool avoids_workers = false;  // those steps run in slices too
+    bool is_waiting = false;      // set by an interleaved step that could do nothing; it ends the command's slice
 
     void append_to_bulk(Bytes bytes) {
         reply.raw(bytes);
@@ -48,6 +50,8 @@ class Slicer {
     // `entry` is null if no single value is read. Nothing may have been replied or changed: the command may be run again.
     virtual Status reply(Context& cx, ReplyKind kind, const Entry* entry,
                          absl::FunctionRef<Steps(SlicedOutput&)> start) = 0;
+    // For a command that needs neither a pin nor a scan, and writes a whole reply. Any number of them share the slices.
+    virtual Status interleave(Context& cx, absl::FunctionRef<Steps(SlicedOutput&)> start) = 0;
     // At the end of a command that is short, but of which a whole batch would not be. If the event-loop iteration has used
     // its time, the rest of the batch waits for the next one.
     virtual void yield(const Context& cx) = 0;

@@ -117,6 +117,7 @@ enum class Flag : std::uint64_t {
     claims_keys = 1ULL << 31,          // WATCH: it begins a write to its keys, which a redirect would break up
     script_allows_stale = 1ULL << 32,  // never in a definition: the script has declared `allow-stale`
     reads_namespace = 1ULL << 33,      // its first argument is a namespace, whose keys it reads
+    uses_index = 1ULL << 34,           // it reads or deletes the documents of a search index
 };
 constexpr Flag operator|(Flag a, Flag b) {
     return static_cast<Flag>(static_cast<std::uint64_t>(a) | static_cast<std::uint64_t>(b));
@@ -159,6 +160,7 @@ enum class Category : std::uint32_t {
     topk = 1U << 26,
     tdigest = 1U << 27,
     array = 1U << 28,
+    search = 1U << 29,
 };
 constexpr Category operator|(Category a, Category b) {
     return static_cast<Category>(static_cast<std::uint32_t>(a) | static_cast<std::uint32_t>(b));
@@ -194,6 +196,7 @@ enum class Group : std::uint8_t {
     tdigest,
     vector_set,
     array,
+    search,
 };
 
 // What a command does with a key. The first four say how the value is opened, the next four what happens to the

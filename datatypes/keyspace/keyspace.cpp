@@ -312,9 +312,9 @@ void Database::retire(const ValueRef& value, bool lazily) {
 
 void Database::clear(bool lazily) {
     if (namespaces() != nullptr) namespaces()->clear();
+    if (hooks_.changes() != nullptr) hooks_.changes()->report_reset(*this);
     if (table_.size() == 0 && hooks_.views() == nullptr) return;
     if (table_.size() != 0) ++home_.flushes_;
-    if (hooks_.changes() != nullptr) hooks_.changes()->report_reset(*this);
     expected.invalidate();
     const bool paused = table_.resize_paused();
     deadline_sum_ = 0;

@@ -30,6 +30,10 @@ namespace cold {
 class Store;
 }
 
+namespace search {
+class Catalog;
+}
+
 class Namespace;
 class Namespaces;
 
@@ -159,6 +163,7 @@ class Keyspace {
     cold::Store* cold_store = nullptr;  // null while no value can be cold
     PinnedKeys pinned;
     KeyChanges changes;
+    search::Catalog* search = nullptr;  // null in programs without search
 
   private:
     friend class Database;

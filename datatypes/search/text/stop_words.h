@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The words that are neither indexed nor searched for, and take no position.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "protocol/base/bytes.h"
+
+namespace keel::search {
+
+class StopWords {
+  public:
+    // The default list.
+    StopWords();
+    explicit StopWords(std::span<const Bytes> words);
+
+    // Of a lowercase word.
+    [[nodiscard]] bool contains(Bytes word) const;
+    [[nodiscard]] bool is_default() const { return is_default_; }
+    [[nodiscard]] const std::vector<std::string>& words() const { return words_; }
+
+  private:
+    std::vector<std::string> words_;
+    bool is_default_ = false;
+};
+
+}  // namespace keel::search
