@@ -3,8 +3,6 @@
 // The FILTER of FT.CREATE: an expression that decides whether a key is indexed.
 #pragma once
 
-#include <absl/functional/function_ref.h>
-
 #include <memory>
 #include <span>
 #include <string>
