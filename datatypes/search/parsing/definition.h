@@ -30,6 +30,12 @@ enum class VectorAlgorithm : std::uint8_t { flat, hnsw, vamana };
 enum class ElementType : std::uint8_t { float32, float64, bfloat16, float16, int8, uint8 };
 enum class Metric : std::uint8_t { l2, inner_product, cosine };
 
+// As in FT.CREATE, in upper case.
+[[nodiscard]] Bytes name_of(FieldType type);
+[[nodiscard]] Bytes name_of(VectorAlgorithm algorithm);
+[[nodiscard]] Bytes name_of(ElementType type);
+[[nodiscard]] Bytes name_of(Metric metric);
+
 struct VectorOptions {
     VectorAlgorithm algorithm = VectorAlgorithm::flat;
     ElementType type = ElementType::float32;

@@ -21,6 +21,7 @@ namespace keel::search {
 
 inline constexpr std::size_t kMaxQueryDepth = 128;
 inline constexpr std::size_t kMaxOperands = 65536;
+inline constexpr std::size_t kMaxQueryTextBytes = std::size_t{16} << 20;
 
 // Both bounds are inclusive: an exclusive one has become the next double.
 struct NumericRange {
@@ -36,12 +37,12 @@ struct GeoCircle {
 
 struct VectorClause {
     FieldId field = 0;
-    std::string blob;                 // of VectorOptions::blob_bytes()
-    std::string alias;                // of the distance; empty if a range does not yield it
-    std::size_t count = 0;            // KNN
-    std::uint32_t ef_runtime = 0;     // 0: not given
-    bool is_exact = false;            // HYBRID_POLICY ADHOC_BF
-    double radius = 0;                // VECTOR_RANGE
+    std::string blob;              // of VectorOptions::blob_bytes()
+    std::string alias;             // of the distance; empty if a range does not yield it
+    std::size_t count = 0;         // KNN
+    std::uint32_t ef_runtime = 0;  // 0: not given
+    bool is_exact = false;         // HYBRID_POLICY ADHOC_BF
+    double radius = 0;             // VECTOR_RANGE
     std::optional<double> epsilon{};
 };
 
@@ -53,8 +54,8 @@ struct QueryNode {
         alternatives,  // a union
         negation,
         optional,
-        word,          // patterns[0], in `text_fields`. An empty exact pattern finds empty values
-        tags,          // any of the patterns, in `field`
+        word,  // patterns[0], in `text_fields`. An empty exact pattern finds empty values
+        tags,  // any of the patterns, in `field`
         range,
         circle,
         missing,

@@ -10,6 +10,9 @@
 
 namespace keel::search {
 
+inline constexpr unsigned kMaxFuzzyDistance = 3;
+
+// In a wildcard, `?` is one character, `*` any number of them, and a backslash escapes.
 struct Pattern {
     enum class Kind : std::uint8_t { exact, prefix, suffix, infix, wildcard, fuzzy };
 

@@ -3,6 +3,8 @@
 // The words that are neither indexed nor searched for, and take no position.
 #pragma once
 
+#include <array>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
@@ -23,7 +25,15 @@ class StopWords {
     [[nodiscard]] const std::vector<std::string>& words() const { return words_; }
 
   private:
-    std::vector<std::string> words_;
+    // The words with one first byte.
+    struct Group {
+        std::uint32_t start = 0;
+        std::uint32_t count = 0;
+        std::uint32_t lengths = 0;  // a bit for each length, modulo 32
+    };
+
+    std::vector<std::string> words_;  // lowercase, sorted, distinct and not empty
+    std::array<Group, 256> groups_{};
     bool is_default_ = false;
 };
 

@@ -12,6 +12,12 @@ namespace keel::search {
 // Unicode lowercase; bytes that are not UTF-8 stay. Returns `text` itself or a view of `scratch`.
 [[nodiscard]] Bytes fold_case(Bytes text, std::string& scratch);
 
+// Whether the byte belongs to a word without being escaped.
+[[nodiscard]] bool is_word_byte(char byte);
+
+// Removes the backslashes that escape, and one at the end.
+void remove_escapes(std::string& text);
+
 class Tokenizer {
   public:
     explicit Tokenizer(Bytes text) : text_(text) {}
@@ -24,11 +30,14 @@ class Tokenizer {
     [[nodiscard]] Bytes source() const { return text_.substr(start_, end_ - start_); }
 
   private:
+    void read_escaped_word();
+
     Bytes text_;
     std::size_t start_ = 0;
     std::size_t end_ = 0;
     Bytes word_;
-    std::string scratch_;
+    std::string unescaped_;
+    std::string folded_;
 };
 
 }  // namespace keel::search

@@ -1,0 +1,364 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Parses a query by recursive descent.
+//
+//     query        = alternatives ["=>" "[" KNN "]"]
+//     alternatives = intersection {"|" intersection}
+//     intersection = operand {operand}
+//     operand      = ("(" alternatives ")" | ("-" | "~") covered | field | "*" | term | ismissing) {attributes}
+//     field        = "@" name (":" (tags | range | circle | vector range) | comparison | {"|" name} ":" covered)
+//     covered      = operand                       in dialect 1, also a sequence of words
+//
+// Not here: terms, tags and numbers (operands.cpp), and vectors (vector_clause.cpp).
+#include <fmt/core.h>
+
+#include "datatypes/search/parsing/operands.h"
+#include "datatypes/search/parsing/option_values.h"
+#include "datatypes/search/parsing/vector_clause.h"
+#include "datatypes/search/text/tokenizer.h"
+
+namespace keel::search {
+namespace syntax {
+namespace {
+
+using Kind = QueryNode::Kind;
+// Empty if it consisted of stop words. Operators then ignore it, unlike a node that matches nothing.
+using Operand = std::optional<QueryNode>;
+
+// Collects the operands of one operator. A single one needs no parent, and no allocation.
+class OperandList {
+  public:
+    void add(Operand&& operand) {
+        if (!operand) return;
+        if (last_) {
+            others_.reserve(4);
+            others_.push_back(std::move(*last_));
+        }
+        last_ = std::move(operand);
+    }
+
+    Operand join(QueryNode&& parent) {
+        if (others_.empty()) return std::move(last_);
+        others_.push_back(std::move(*last_));
+        parent.children = std::move(others_);
+        return std::move(parent);
+    }
+
+  private:
+    std::vector<QueryNode> others_;
+    Operand last_;
+};
+
+Operand wrap_operand(Kind kind, Operand&& operand) {
+    if (!operand) return std::nullopt;
+    QueryNode parent{.kind = kind};
+    parent.children.push_back(std::move(*operand));
+    return parent;
+}
+
+Result<bool> to_boolean(Bytes name, Bytes value) {
+    if (!is_one_of(value, {"true", "1", "false", "0"})) return bad_value(name, "Use true or false");
+    return is_one_of(value, {"true", "1"});
+}
+
+bool finds_empty_values(const Pattern& pattern) { return pattern.kind == Pattern::Kind::exact && pattern.text.empty(); }
+
+struct FieldName {
+    std::string name;
+    std::size_t offset = 0;
+};
+
+class QueryParser {
+  public:
+    QueryParser(Bytes text, const Definition& definition, const QueryOptions& options)
+        : in_(text, options), definition_(definition), options_(options) {}
+
+    Result<Query> parse() {
+        if (options_.in_fields) apply_in_fields(*options_.in_fields);
+        Query query;
+        in_.skip_separators();
+        if (in_.is_at_end()) return query;
+        KEEL_TRY(Operand root, read_alternatives());
+        if (root) query.root = std::move(*root);
+        if (in_.accept_arrow("[")) {
+            KEEL_TRY(query.nearest, read_nearest(in_, definition_));
+        }
+        if (!in_.is_at_end()) return in_.syntax_error();
+        KEEL_TRY(check_distance_aliases(query, definition_));
+        return query;
+    }
+
+  private:
+    // The TEXT fields in which words are searched.
+    struct Scope {
+        std::shared_ptr<const std::vector<FieldId>> fields;  // sorted; null: all
+        bool is_inside_field = false;
+    };
+
+    Result<Operand> read_alternatives() {
+        OperandList operands;
+        do {
+            KEEL_TRY(Operand && operand, read_intersection(&QueryParser::is_at_operand));
+            operands.add(std::move(operand));
+        } while (in_.accept("|"));
+        return operands.join({.kind = Kind::alternatives});
+    }
+
+    Result<Operand> read_intersection(bool (QueryParser::*continues)() const) {
+        OperandList operands;
+        do {
+            KEEL_TRY(Operand && operand, read_operand());
+            operands.add(std::move(operand));
+            in_.skip_separators();
+        } while ((this->*continues)());
+        return operands.join({.kind = Kind::intersection, .slop = options_.slop, .is_in_order = options_.is_in_order});
+    }
+
+    [[nodiscard]] bool is_at_operand() const {
+        return !in_.is_at_end() && in_.peek() != ')' && in_.peek() != '|' && in_.peek() != '=';
+    }
+    [[nodiscard]] bool is_at_bare_term() const {
+        return in_.is_at_word() || in_.peek() == '%' || (in_.peek() == '*' && in_.is_at_word(1));
+    }
+    [[nodiscard]] bool is_at_lone_star() const {
+        return in_.peek() == '*' && !in_.is_at_word(1) && Bytes{"$\"'*"}.find(in_.peek(1)) == Bytes::npos;
+    }
+
+    Result<Operand> read_covered() {
+        in_.skip_separators();
+        if (in_.is_dialect_1() && is_at_bare_term()) return read_intersection(&QueryParser::is_at_bare_term);
+        return read_operand();
+    }
+
+    Result<Operand> read_operand() {
+        in_.skip_separators();
+        if (++depth_ > kMaxQueryDepth) {
+            return in_.error_at(in_.offset(), fmt::format("Query is nested deeper than {} levels", kMaxQueryDepth));
+        }
+        KEEL_TRY(Operand && operand, read_plain_operand());
+        --depth_;
+        KEEL_TRY(in_.read_attributes(
+            [&](Bytes name, Bytes value) { return operand ? set_attribute(*operand, name, value) : Status{}; }));
+        return std::move(operand);
+    }
+
+    Result<Operand> read_plain_operand() {
+        if (in_.accept_adjacent("(")) {
+            KEEL_TRY(Operand && group, read_alternatives());
+            KEEL_TRY(in_.expect(")"));
+            return std::move(group);
+        }
+        KEEL_TRY(in_.count_operand());
+        if (const bool is_negated = in_.accept_adjacent("-"); is_negated || in_.accept_adjacent("~")) {
+            KEEL_TRY(Operand && covered, read_covered());
+            return wrap_operand(is_negated ? Kind::negation : Kind::optional, std::move(covered));
+        }
+        if (in_.peek() == '@') return read_field_operand();
+        if (is_at_lone_star()) {
+            if (scope_.is_inside_field || (in_.is_dialect_1() && depth_ > 1)) return in_.syntax_error();
+            in_.accept_adjacent("*");
+            return Operand{{.kind = Kind::all}};
+        }
+        const std::size_t start = in_.offset();
+        if (in_.accept_keyword("ismissing") && in_.accept("(")) return read_missing();
+        in_.rewind(start);
+        return read_words();
+    }
+
+    Status set_attribute(QueryNode& node, Bytes name, Bytes value) {
+        if (equal_nocase(name, "weight")) return assign(node.weight, to_real(name, value, 0, kMaxWeight));
+        if (node.kind == Kind::vector_range) return set_range_option(*last_vector_range_, name, value);
+        if (equal_nocase(name, "slop")) {
+            node.slop.reset();
+            if (value != "-1") {
+                KEEL_TRY(node.slop, to_count(name, value, 0, INT32_MAX));
+            }
+        } else if (equal_nocase(name, "inorder")) {
+            KEEL_TRY(node.is_in_order, to_boolean(name, value));
+        } else if (equal_nocase(name, "phonetic")) {
+            KEEL_TRY(const bool is_phonetic, to_boolean(name, value));
+            if (is_phonetic) return Error{"PHONETIC is not supported"};
+        } else {
+            return Error{fmt::format("Invalid attribute {}", excerpt(name))};
+        }
+        node.is_phrase = node.is_phrase && node.slop == 0U && node.is_in_order;
+        return {};
+    }
+
+    Result<Operand> read_words() {
+        KEEL_TRY(Term && term, read_text_term(in_));
+        const bool is_exact = term.pattern.kind == Pattern::Kind::exact;
+        if (finds_empty_values(term.pattern)) {
+            if (!scope_indexes_empty()) return kEmptyNotIndexed;
+            return word_node({}, true);
+        }
+        if (is_exact && term.form == Term::Form::quoted) return read_phrase(term.quoted_text);
+        fold_pattern(term.pattern);
+        // Dropping a parameter would let its value remove a condition from the query.
+        if (is_exact && term.form == Term::Form::bare && is_stop_word(term.pattern.text)) return Operand{};
+        return word_node(std::move(term.pattern), options_.is_verbatim || !is_exact);
+    }
+
+    Result<Operand> read_phrase(Bytes text) {
+        OperandList words;
+        for (Tokenizer tokenizer{text}; tokenizer.next();) {
+            KEEL_TRY(in_.count_operand());
+            if (!is_stop_word(tokenizer.word())) words.add(word_node({.text = std::string{tokenizer.word()}}, true));
+        }
+        Operand phrase = words.join({.kind = Kind::intersection, .slop = 0, .is_in_order = true, .is_phrase = true});
+        if (!phrase || is_scope_empty()) return Operand{QueryNode{}};
+        return phrase;
+    }
+
+    [[nodiscard]] bool is_stop_word(Bytes word) const {
+        return !options_.keeps_stop_words && definition_.stop_words.contains(word);
+    }
+
+    [[nodiscard]] Operand word_node(Pattern&& pattern, bool is_verbatim) const {
+        if (is_scope_empty()) return QueryNode{};
+        QueryNode node{.kind = Kind::word, .text_fields = scope_.fields, .is_verbatim = is_verbatim};
+        node.patterns.push_back(std::move(pattern));
+        return node;
+    }
+
+    [[nodiscard]] bool is_scope_empty() const { return scope_.fields && scope_.fields->empty(); }
+
+    [[nodiscard]] bool scope_indexes_empty() const {
+        if (!scope_.fields || scope_.fields->empty()) return true;
+        return std::ranges::any_of(*scope_.fields, [this](FieldId id) { return definition_.fields[id].indexes_empty; });
+    }
+
+    void narrow_scope(std::vector<FieldId> fields) {
+        std::ranges::sort(fields);
+        fields.erase(std::unique(fields.begin(), fields.end()), fields.end());
+        if (scope_.fields)
+            std::erase_if(fields, [this](FieldId id) { return !std::ranges::binary_search(*scope_.fields, id); });
+        scope_.fields = std::make_shared<const std::vector<FieldId>>(std::move(fields));
+    }
+
+    void apply_in_fields(const std::vector<std::string>& names) {
+        std::vector<FieldId> fields;
+        for (const std::string& name : names) {
+            const auto id = definition_.find_field(name);
+            if (!id || definition_.fields[*id].type != FieldType::text) continue;
+            if (definition_.fields[*id].is_indexed) fields.push_back(*id);
+        }
+        narrow_scope(std::move(fields));
+    }
+
+    Result<FieldName> read_field_name() {
+        in_.skip_blanks();
+        const std::size_t offset = in_.offset();
+        in_.accept_adjacent("@");
+        if (!in_.is_at_word()) return in_.syntax_error();
+        return FieldName{unescaped(in_.read_word()), offset};
+    }
+
+    // Empty if the operand matches nothing.
+    Result<std::optional<FieldId>> resolve(const FieldName& field, FieldType type) const {
+        const auto id = definition_.find_field(field.name);
+        const bool has_type = id && definition_.fields[*id].type == type;
+        if (has_type && definition_.fields[*id].is_indexed) return id;
+        if (has_type || in_.is_dialect_1()) return std::optional<FieldId>{};
+        return in_.error_at(field.offset, id ? fmt::format("Expected a {} field", name_of(type)) : "Unknown field");
+    }
+
+    Result<Operand> read_field_operand() {
+        if (scope_.is_inside_field && !in_.is_dialect_1()) return in_.syntax_error();
+        KEEL_TRY(FieldName && field, read_field_name());
+        const std::size_t after_name = in_.offset();
+        if (in_.accept(":")) {
+            if (in_.accept("{")) return read_tag_operand(field);
+            if (in_.accept("[")) return read_bracket_operand(field);
+        } else if (in_.peek() != '|') {
+            return read_comparison_operand(field);
+        }
+        in_.rewind(after_name);
+        return read_text_operand(std::move(field));
+    }
+
+    Result<Operand> read_text_operand(FieldName field) {
+        std::vector<FieldId> fields;
+        while (true) {
+            KEEL_TRY(const auto id, resolve(field, FieldType::text));
+            if (id) fields.push_back(*id);
+            if (!in_.accept("|")) break;
+            KEEL_TRY(in_.count_operand());
+            KEEL_TRY(field, read_field_name());
+        }
+        KEEL_TRY(in_.expect(":"));
+        Scope outer = scope_;
+        narrow_scope(std::move(fields));
+        scope_.is_inside_field = true;
+        auto operand = read_covered();
+        scope_ = std::move(outer);
+        return operand;
+    }
+
+    Result<Operand> read_tag_operand(const FieldName& name) {
+        KEEL_TRY(const auto id, resolve(name, FieldType::tag));
+        KEEL_TRY(QueryNode && node, read_tags(in_));
+        if (!id) return Operand{QueryNode{}};
+        node.field = *id;
+        const Field& field = definition_.fields[*id];
+        if (!field.indexes_empty && std::ranges::any_of(node.patterns, finds_empty_values)) return kEmptyNotIndexed;
+        if (!field.is_case_sensitive) std::ranges::for_each(node.patterns, fold_pattern);
+        return Operand{std::move(node)};
+    }
+
+    Result<Operand> read_bracket_operand(const FieldName& field) {
+        if (in_.accept_keyword("VECTOR_RANGE")) {
+            KEEL_TRY(in_.require_dialect_2("a vector query"));
+            KEEL_TRY(const auto id, resolve(field, FieldType::vector));
+            KEEL_CHECK(id.has_value());  // a vector field is always indexed
+            KEEL_TRY(VectorClause && clause, read_vector_range(in_, definition_, *id));
+            last_vector_range_ = std::make_shared<VectorClause>(std::move(clause));
+            return Operand{{.kind = Kind::vector_range, .field = *id, .vector = last_vector_range_}};
+        }
+        KEEL_TRY(QueryNode && node, read_range_or_circle(in_));
+        KEEL_TRY(const auto id, resolve(field, node.kind == Kind::range ? FieldType::numeric : FieldType::geo));
+        bind_field(node, id);
+        return Operand{std::move(node)};
+    }
+
+    Result<Operand> read_comparison_operand(const FieldName& field) {
+        const bool is_negated = in_.peek() == '!';
+        KEEL_TRY(Operand node, read_comparison(in_));
+        KEEL_TRY(const auto id, resolve(field, FieldType::numeric));
+        bind_field(*node, id);
+        if (is_negated) return wrap_operand(Kind::negation, std::move(node));
+        return node;
+    }
+
+    // After `ismissing(`.
+    Result<Operand> read_missing() {
+        KEEL_TRY(in_.require_dialect_2("ismissing()"));
+        KEEL_TRY(const FieldName field, read_field_name());
+        KEEL_TRY(in_.expect(")"));
+        const auto id = definition_.find_field(field.name);
+        if (!id) return in_.error_at(field.offset, "Unknown field");
+        if (!definition_.fields[*id].indexes_missing) {
+            return Error{
+                fmt::format("'ismissing' requires field '{}' to be defined with 'INDEXMISSING'", excerpt(field.name))};
+        }
+        return Operand{{.kind = Kind::missing, .field = *id}};
+    }
+
+    QueryScanner in_;
+    const Definition& definition_;
+    const QueryOptions& options_;
+    Scope scope_;
+    std::size_t depth_ = 0;
+    std::shared_ptr<VectorClause> last_vector_range_;  // writable, for the attributes that follow it
+};
+
+}  // namespace
+}  // namespace syntax
+
+Result<Query> parse_query(Bytes text, const Definition& definition, const QueryOptions& options) {
+    if (text.size() > kMaxQueryTextBytes)
+        return Error{fmt::format("Query is longer than {} bytes", kMaxQueryTextBytes)};
+    return syntax::QueryParser{text, definition, options}.parse();
+}
+
+}  // namespace keel::search
