@@ -96,7 +96,7 @@ constexpr std::array kUseNames = std::to_array<Named<Use>>({
     {Use::variable_flags, "variable_flags"},
 });
 
-constexpr std::array<Bytes, 26> kGroupNames = {
+constexpr std::array<Bytes, 27> kGroupNames = {
     "generic", "string",    "list",        "set",     "sorted-set", "hash", "pubsub", "transactions", "connection",
     "server",  "scripting", "hyperloglog", "cluster", "sentinel",   "geo",  "stream", "bitmap",
     "json",    "timeseries", "bf", "cf", "cms", "topk", "tdigest", "vector_set", "array", "search",
