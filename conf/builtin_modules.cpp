@@ -29,6 +29,9 @@ constexpr ModuleArgument kModuleArguments[] = {
     {"bf", "bloom-fp-rate", "bf-error-rate"},
     {"bf", "bloom-capacity", "bf-initial-size"},
     {"bf", "bloom-expansion", "bf-expansion-factor"},
+    {"search", "TIMEOUT", "search-timeout"},
+    {"search", "ON_TIMEOUT", "search-on-timeout"},
+    {"search", "DEFAULT_DIALECT", "search-default-dialect"},
 };
 
 // Compares the part of `text` before its first dot.

@@ -21,7 +21,7 @@ struct BuiltinModule {
     [[nodiscard]] Bytes parameter_for(Bytes argument) const;
 };
 
-inline constexpr std::array<BuiltinModule, 4> kBuiltinModules = {{
+inline constexpr std::array<BuiltinModule, 5> kBuiltinModules = {{
     {"ReJSON", {"rejson", "redisjson", "json"}, {"json"}},
     {"timeseries", {"redistimeseries"}, {"ts"}},
     {"bf", {"redisbloom", "valkey_bloom"}, {"bf", "cf", "cms", "topk", "tdigest"}},
@@ -30,6 +30,7 @@ inline constexpr std::array<BuiltinModule, 4> kBuiltinModules = {{
      {"vadd", "vcard", "vdim", "vemb", "vgetattr", "vinfo", "vismember", "vlinks", "vrandmember", "vrange", "vrem",
       "vsetattr", "vsim"},
      1},
+    {"search", {"redisearch", "search", "valkeysearch"}, {"ft"}},
 }};
 
 // Null if the module is not built in.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Parameter definitions: long queries.
+// Parameter definitions: search and vector queries.
 #include "conf/parameters.h"
 #include "conf/settings.h"
 
@@ -10,14 +10,25 @@ namespace {
 template <auto Member>
 constexpr auto search_field = field<&Settings::search, Member>;
 
+constexpr Named<TimeoutPolicy> kTimeoutPolicies[] = {{"fail", TimeoutPolicy::fail},
+                                                     {"return", TimeoutPolicy::return_partial}};
+
 }  // namespace
 
 void add_search_rows(Rows& rows) {
     rows.push_back(integer("search-workers", search_field<&SearchSettings::workers>, {0, kMaxInt}, {},
-                           "Threads for long vector queries. They start on demand, and at most 64 are used. With 0, "
+                           "Threads for long VSIM queries. They start on demand, and at most 64 are used. With 0, "
                            "such queries run in slices on the main thread."));
     rows.push_back(integer("search-time-limit-ms", search_field<&SearchSettings::time_limit_ms>, {0, kMaxInt}, {},
-                           "A vector query that runs for longer fails. 0 means no limit."));
+                           "A search or vector query that runs for longer fails. 0 means no limit."));
+    rows.push_back(integer("search-timeout", search_field<&SearchSettings::timeout_ms>, {0, kMaxInt}, {},
+                           "Default TIMEOUT of FT.SEARCH and FT.AGGREGATE, in milliseconds. With 0, only "
+                           "search-time-limit-ms applies."));
+    rows.push_back(choice("search-on-timeout", search_field<&SearchSettings::on_timeout>, kTimeoutPolicies, {},
+                          "What a search query returns at its timeout. fail: an error. return: the results found so "
+                          "far, which a RESP2 client cannot distinguish from complete ones."));
+    rows.push_back(integer("search-default-dialect", search_field<&SearchSettings::default_dialect>, {1, 4}, {},
+                           "The syntax of a search query that has no DIALECT argument."));
     rows.push_back(yes_no("vset-force-single-threaded-execution",
                           search_field<&SearchSettings::vector_sets_avoid_workers>, {},
                           "Run every VSIM on the main thread, as with its NOTHREAD option."));

@@ -333,8 +333,8 @@ void ReplicaLink::introduce() {
     if (const std::string text = host_.profile_for_handshake(); !text.empty())
         configure({"REPLCONF", "capa", "settings:" + text});
     if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
-    configure(
-        {"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "version", identity_.version});
+    configure({"REPLCONF", "capa", "keel-search", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels",
+               "version", identity_.version});
     host_.send(out);
 }
 

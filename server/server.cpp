@@ -145,6 +145,8 @@ void apply_feed_settings(Server& server) {
 
 }  // namespace
 
+class SearchService {};
+
 Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts process_facts)
     : config(configuration),
       settings(configuration.settings()),

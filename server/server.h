@@ -110,6 +110,7 @@ class CommandFamilies;
 class KeyDigests;
 class MetricsPort;
 class NamespaceLimits;
+class SearchService;
 class SentinelNode;
 class Tier;
 namespace script {
@@ -199,6 +200,7 @@ struct Server {
     Discovery discovery;
     ConsistencyGate consistency;
     WriteGate write_gate;
+    std::unique_ptr<SearchService> search;  // before the sliced queries, which use its indexes
     SlicedReplies sliced_replies;
     Precomputations precomputations{*this};
     const SentinelDependencies sentinel_deps;

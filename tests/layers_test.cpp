@@ -5,7 +5,7 @@
 //     protocol/base < protocol/resp < conf < datatypes < persistence < replication < sentinel < cluster < server < tools < tests
 //                                             |
 //            encodings < core < keyspace < command < each type folder and generic
-//                      < digest < extension < each extension type < all_types.cpp
+//                      < digest < extension < each extension type < search (kSearchLayers) < all_types.cpp
 //
 // Inside server/, see kServerLayers. Inside tools/, headers at its root < kToolLibraries < each program.
 //
@@ -39,12 +39,15 @@ constexpr std::array<std::string_view, 10> kFolders = {"protocol", "conf",    "d
 constexpr std::array<std::string_view, 4> kDatatypesOrder = {"encodings", "core", "keyspace", "command"};
 constexpr std::array<std::string_view, 9> kExtensionTypes = {"json",  "timeseries", "bloom",      "cuckoo", "count_min",
                                                              "top_k", "tdigest",    "vector_set", "array"};
+// Files directly in datatypes/search/ have the rank of "".
+constexpr std::array<std::string_view, 9> kSearchLayers = {"text",        "expression", "parsing", "index",   "execution",
+                                                           "aggregation", "replies",    "",        "commands"};
 
 // The directories of server/, lowest first. Those in one string may not include each other. Files directly in server/ are
 // the wiring, and may include all of them.
 constexpr std::array<std::string_view, 18> kServerLayers = {
     "metrics", "process",          "net",    "session", "acl",         "audit",
-    "core",    "memory observers", "script", "storage", "replication", "sentinel cluster tier stores namespaces",
+    "core",    "memory observers", "script", "storage", "replication", "sentinel cluster tier stores namespaces search",
     "request", "clients",          "info",   "http",    "debug",       "commands"};
 constexpr std::array<std::string_view, 5> kUsersOfServer = {"request", "info", "http", "debug", "commands"};
 constexpr std::array<std::string_view, 2> kToolLibraries = {"client", "rdb_checker"};
@@ -63,7 +66,11 @@ std::vector<std::string> parts_of(const std::string& path) {
 }
 
 int rank_within_datatypes(const std::vector<std::string>& parts) {
-    if (parts.size() == 2) return 11;  // all_types.cpp, right of every type
+    if (parts.size() == 2) return 30;  // all_types.cpp, right of every type
+    if (parts[1] == "search") {
+        const std::string directory = parts.size() == 3 ? "" : parts[2];
+        return 11 + static_cast<int>(std::ranges::find(kSearchLayers, directory) - kSearchLayers.begin());
+    }
     if (std::find(kExtensionTypes.begin(), kExtensionTypes.end(), parts[1]) != kExtensionTypes.end()) return 10;
     if (parts[1] == "extension") return 9;
     if (parts[1] == "digest") return 8;
@@ -93,6 +100,7 @@ std::optional<Layer> layer_of(const std::string& path) {
     if (parts[0] == "datatypes") {
         const int rank = rank_within_datatypes(parts);
         layer = {folder * 100 + rank, parts.size() == 2 ? "datatypes" : "datatypes/" + parts[1]};
+        if (parts[1] == "search" && parts.size() > 3) layer.place += "/" + parts[2];
     }
     if (parts[0] == "server") {
         const auto rank = rank_within_server(parts);

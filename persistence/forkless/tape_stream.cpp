@@ -98,6 +98,10 @@ Status TapeStream::each_key(KeyVisitor visit) {
     };
     ColdBatch cold_keys;
     for (auto op = next_op(); op && op != TapeOp::end; op = next_op()) {
+        if (op == TapeOp::graph) {
+            KEEL_TRY(graph_sink(reader_.read_graph_chunk()));
+            continue;
+        }
         KEEL_CHECK(op == TapeOp::key || op == TapeOp::cold);
         rdb::SavedKey key = reader_.read_key();
         if (op == TapeOp::key) {

@@ -56,6 +56,8 @@ class Witness {
   public:
     virtual ~Witness() = default;
     virtual Status on_key(const StoredKey& key) = 0;
+    // An AUX field of a search index (datatypes/search/saved_indexes.h).
+    virtual void on_index_field(Bytes /*name*/, Bytes /*value*/) {}
 };
 
 struct LoadOptions {

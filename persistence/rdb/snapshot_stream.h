@@ -54,6 +54,7 @@ struct SnapshotPlan {
     Age age;
     Writer::Options options;
     std::int32_t key_delay_us;  // rdb-key-save-delay
+    bool has_indexes = false;   // their definitions are among the facts
 
     // How long to sleep after this many keys.
     [[nodiscard]] std::int64_t delay_after_us(std::uint64_t keys) const;
@@ -101,6 +102,9 @@ class SnapshotStream {
     virtual Status note_progress() { return {}; }
     // Runs `publish`, which replaces a file, unless the snapshot was cancelled. A cancellation waits until it returns.
     virtual Status commit(absl::FunctionRef<Status()> publish) { return publish(); }
+
+    // each_key() passes it the chunks of the vector indexes' graphs, before or between the keys.
+    std::function<Status(Bytes chunk)> graph_sink = [](Bytes) { return Status{}; };
 
   private:
     SnapshotPlan plan_;

@@ -129,11 +129,7 @@ Status Selector::apply_databases(Bytes list) {
 
 Status Selector::apply_category(Bytes name, bool allow) {
     const Category category = category_of(name);
-    if (category == Category::none) {
-        if (!is_unsupported_category(name)) return kUnknownCommand;
-        remember(std::string{"@"}.append(name), allow);
-        return {};
-    }
+    if (category == Category::none) return kUnknownCommand;
     const Bits& reach = commands_->reach(category);
     bits_.set(reach, allow);
     std::erase_if(first_words_, [&reach](const FirstWord& first) { return reach.test(first.id); });

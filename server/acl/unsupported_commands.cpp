@@ -8,8 +8,6 @@
 namespace keel::acl {
 namespace {
 
-constexpr Bytes kUnsupportedCategories[] = {"search"};
-
 constexpr Bytes kModuleCommandPrefixes[] = {"_ft",    "bf",      "cf",         "cms",  "ft", "json",
                                             "search", "tdigest", "timeseries", "topk", "ts"};
 
@@ -17,17 +15,13 @@ bool lists_name(std::span<const Bytes> names, Bytes name) {
     return std::any_of(names.begin(), names.end(), [name](Bytes listed) { return equal_nocase(listed, name); });
 }
 
+}  // namespace
+
 // The name is written to ACL files without quotes, so it must not contain spaces or parentheses.
-bool is_module_command(Bytes name) {
+bool is_unsupported_command(Bytes name) {
     const std::size_t dot = name.find('.');
     return dot != Bytes::npos && lists_name(kModuleCommandPrefixes, name.substr(0, dot)) &&
            lower(name).find_first_not_of("abcdefghijklmnopqrstuvwxyz._|") == std::string::npos;
 }
-
-}  // namespace
-
-bool is_unsupported_command(Bytes name) { return is_module_command(name); }
-
-bool is_unsupported_category(Bytes name) { return lists_name(kUnsupportedCategories, name); }
 
 }  // namespace keel::acl

@@ -18,6 +18,7 @@ void memory(const Server& server, MetricSink& out);
 void tiers(const Server& server, MetricSink& out);
 void backing_stores(const Server& server, MetricSink& out);
 void namespaces(const Server& server, MetricSink& out);
+void search_indexes(const Server& server, MetricSink& out);
 void persistence(const Server& server, MetricSink& out);
 void threads(const Server& server, MetricSink& out);
 void stats(const Server& server, MetricSink& out);

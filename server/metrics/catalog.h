@@ -15,6 +15,7 @@
 #include "server/metrics/catalog/process.h"
 #include "server/metrics/catalog/prometheus.h"
 #include "server/metrics/catalog/replication.h"
+#include "server/metrics/catalog/search.h"
 #include "server/metrics/catalog/stats.h"
 #include "server/metrics/catalog/stores.h"
 #include "server/metrics/catalog/tier.h"
@@ -29,6 +30,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"## tier", "See [More data than memory](../guides/tiering.md).", catalog::kTier},
     {"## stores", "See [Backing stores](../guides/backing-stores.md).", catalog::kStores},
     {"## namespaces", "See [Namespaces](../guides/namespaces.md).", catalog::kNamespaces},
+    {"## search", "See [Search](../guides/search.md). FT.INFO describes a single index.", catalog::kSearch},
     {"## persistence", "", catalog::kPersistence},
     {"## threads", "", catalog::kThreads},
     {"## stats", "", catalog::kStats},

@@ -1,196 +1,35 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/request/sliced_replies.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
-#include <string>
 #include <utility>
 #include <vector>
 
 #include "conf/settings/observation.h"
 #include "conf/settings/search.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
-#include "protocol/base/memory_meter.h"
 #include "replication/node.h"
 #include "server/core/workers.h"
+#include "server/request/sliced_job.h"
 #include "server/server.h"
 
 namespace keel {
 
 namespace {
 constexpr ErrorText kDemotedDuringRead{"TRYAGAIN This server became a replica during the read"};
-constexpr ErrorText kQueryDelayedVoter{
-    "TRYAGAIN The query delayed replication on this voter. Send it to the primary or to a replica that does not vote"};
+// Long enough for most commands to end in it, which saves their suspension.
+constexpr std::int64_t kFirstSliceUs = 200;
+constexpr std::int64_t kWaitingPollUs = 1000;
 
 bool is_voting_replica(const Server& server) {
     return server.role.is_replica && server.replicator.node().voters().is_voter();
 }
 }  // namespace
 
-class SlicedReplies::Job final : public ValuePin {
-  public:
-    Job(Session& client, ReplyKind kind, ReadViewState& views, SliceLane& turns)
-        : session(client), lane(turns), kind_(kind), reply_(elements, client.reply.protocol()), views_state_(views) {
-        reply_.set_muted(client.reply.muted());
-    }
-    ~Job() {
-        recall_from_worker();
-        output_.worker_steps = {};  // they may refer to the frame of the other steps
-        views_state_.retained_bytes -= held_bytes_;
-    }
-
-    void begin(Database& db, const Entry* entry, absl::FunctionRef<Steps(SlicedOutput&)> start) {
-        if (entry != nullptr) pin(db.read_views(), entry->value());
-        steps_ = start(output_);
-    }
-    // Returns false if the command has ended.
-    bool run_slice(SlicePacer& pacer) {
-        recall_from_worker();
-        return run_measured([&] { return pacer.run([this] { return step(); }); });
-    }
-    bool step() {
-        const std::uint64_t started = CycleClock::ticks();
-        const bool has_more = output_.worker_steps.step() || steps_.step();
-        ticks += CycleClock::ticks() - started;
-        if (!has_more) unpin();
-        return has_more;
-    }
-    void hurry() override {
-        has_waiting_writer = true;
-        lane.pause_for_writer();
-    }
-    // A query can have seconds of work left, so it starts again after the write instead.
-    void finish() override {
-        constexpr int kMaxRestarts = 2;
-        recall_from_worker();
-        must_restart = !output_.worker_steps.has_ended() && !has_written() && restarts < kMaxRestarts;
-        if (must_restart) return drop_steps();
-        if (is_on_voter) abort_query();
-        run_measured([this] {
-            for (output_.worker_steps.finish(); steps_.step();) output_.worker_steps.finish();
-            return false;
-        });
-        unpin();
-    }
-
-    // Does nothing unless it has unfinished steps for a worker.
-    void abort_query() {
-        recall_from_worker();
-        if (output_.worker_steps.has_ended()) return;
-        drop_steps();
-        reply_.error(kQueryDelayedVoter);
-    }
-
-    // Returns false if it has no steps for a worker, or no worker is idle.
-    bool assign_to(Workers& workers, const SettingsView& settings) {
-        if (output_.worker_steps.has_ended() || output_.avoids_workers) return false;
-        workers.set_step_delay(settings.debug.slice_delay_us);
-        assignment_ = workers.assign(output_.worker_steps, settings.search.workers);
-        assigned_ticks_ = CycleClock::ticks();
-        return assignment_ != nullptr;
-    }
-    [[nodiscard]] bool is_on_worker() const { return assignment_ != nullptr && !assignment_->has_ended(); }
-
-    // For client-output-buffer-limit and maxmemory-clients.
-    void charge_client() {
-        session.held_bytes = elements.memory_bytes();
-        session.waiting_bytes = held_bytes_ - std::min(held_bytes_, session.held_bytes);
-    }
-
-    // The first byte of the reply, which does not depend on its length.
-    void write_first_byte(Reply& out) {
-        out.raw(header().substr(0, 1));
-        written_bytes_ = 1;
-    }
-    [[nodiscard]] bool has_written() const { return written_bytes_ != 0; }
-    // An error could not follow the first byte of a bulk string.
-    [[nodiscard]] bool may_write_first_byte() const {
-        return !has_written() && !must_restart && !reply_.muted() && kind_ != ReplyKind::bulk;
-    }
-    void write_reply(Reply& out) {
-        if (reply_.errors_written() != 0) return write_error(out);
-        out.raw(header().substr(written_bytes_));
-        out.output().append(std::move(elements));
-        if (kind_ == ReplyKind::bulk) out.raw("\r\n");
-    }
-
-    void keep_request(const Call& call) {
-        words_.assign(call.words.begin(), call.words.end());
-        views_.assign(words_.begin(), words_.end());
-        request = {.words = views_, .request_bytes = call.request_bytes};
-    }
-
-    Session& session;
-    SliceLane& lane;
-    OutputBuffer elements;
-    Call request;
-    std::uint64_t ticks = 0;  // of all its steps
-    bool has_waiting_writer = false;
-    bool is_on_voter = false;
-    int restarts = 0;
-    bool must_restart = false;
-
-  private:
-    void drop_steps() {
-        output_.worker_steps = {};
-        steps_ = {};
-        unpin();
-    }
-    void recall_from_worker() {
-        if (std::exchange(assignment_, nullptr) != nullptr) ticks += CycleClock::ticks() - assigned_ticks_;
-    }
-
-    // Keeps what the steps allocate out of maxmemory. Writers also add to the reply of a scan, between the steps.
-    bool run_measured(absl::FunctionRef<bool()> steps) {
-        const bool has_more = memory_.measure(steps);
-        views_state_.retained_bytes -= held_bytes_;
-        held_bytes_ = std::max<std::size_t>(memory_.bytes(), elements.memory_bytes());
-        views_state_.retained_bytes += held_bytes_;
-        return has_more;
-    }
-
-    // An error that the steps wrote replaces the reply. If the first byte has been sent, it becomes the only element.
-    void write_error(Reply& out) {
-        if (has_written()) {
-            output_.length = 1;
-            out.raw(header().substr(written_bytes_));
-            if (kind_ == ReplyKind::map) out.bulk("error");
-        }
-        out.error(reply_.last_error());
-    }
-
-    [[nodiscard]] std::string header() const {
-        OutputBuffer buffer;
-        Reply reply{buffer, reply_.protocol()};
-        switch (kind_) {
-            case ReplyKind::array: reply.array(output_.length); break;
-            case ReplyKind::map: reply.map(output_.length); break;
-            case ReplyKind::set: reply.set(output_.length); break;
-            case ReplyKind::bulk: reply.raw(fmt::format("${}\r\n", output_.length)); break;
-        }
-        iovec piece{};
-        static_cast<void>(buffer.gather(&piece, 1));
-        return {static_cast<const char*>(piece.iov_base), piece.iov_len};
-    }
-
-    const ReplyKind kind_;
-    Reply reply_;
-    SlicedOutput output_{reply_};
-    ReadViewState& views_state_;
-    MemoryMeter memory_;
-    std::size_t held_bytes_ = 0;  // scratch space and reply; its part of ReadViewState::retained_bytes
-    Steps steps_;
-    std::unique_ptr<Workers::Assignment> assignment_;
-    std::uint64_t assigned_ticks_ = 0;
-    std::size_t written_bytes_ = 0;
-    std::vector<std::string> words_;
-    std::vector<Bytes> views_;
-};
-
 SlicedReplies::SlicedReplies(Server& server)
     : server_(server),
       pacer_(server.clock, server.settings.debug.slice_delay_us),
+      interleaved_pacer_(server.clock, server.settings.debug.slice_delay_us),
       workers_(std::make_unique<Workers>([&server] { server.poller.post([] {}); })) {}
 
 SlicedReplies::~SlicedReplies() = default;
@@ -205,7 +44,7 @@ bool SlicedReplies::accepts(const Context& cx) const {
 Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
                             absl::FunctionRef<Steps(SlicedOutput&)> start) {
     Lane& lane = lanes_[entry == nullptr ? 0 : 1];
-    auto job = std::make_unique<Job>(session_of(cx), kind, cx.keyspace.views, lane.turns);
+    auto job = std::make_unique<Job>(session_of(cx), kind, cx.keyspace.views, &lane.turns);
     const bool has_turn = retried_ != nullptr && &retried_->session == &job->session;
     if (has_turn) job->restarts = retried_->restarts;
     if (!lane.turns.is_free() && !has_turn) {
@@ -216,8 +55,6 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
     }
     job->is_on_voter = is_voting_replica(server_);
     job->begin(cx.db(), entry, start);
-    // Long enough for most commands to end in it, which saves their suspension.
-    constexpr std::int64_t kFirstSliceUs = 200;
     SlicePacer first_slice{server_.clock, server_.settings.debug.slice_delay_us, kFirstSliceUs};
     if (!job->run_slice(first_slice)) {
         job->write_reply(cx.reply());
@@ -228,6 +65,20 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
     lane.running = std::move(job);
     suspend(cx, *lane.running);
     detach_running(lane);
+    return {};
+}
+
+Status SlicedReplies::interleave(Context& cx, absl::FunctionRef<Steps(SlicedOutput&)> start) {
+    auto job = std::make_unique<Job>(session_of(cx), ReplyKind::whole, cx.keyspace.views, nullptr);
+    job->begin(cx.db(), nullptr, start);
+    if (!job->run_steps(server_.settings.debug.slice_delay_us == 0 ? kFirstSliceUs : 0)) {
+        job->write_reply(cx.reply());
+        yield(cx);
+        return {};
+    }
+    ++server_.stats.sliced_commands;
+    suspend(cx, *job);
+    enqueue_interleaved(std::move(job));
     return {};
 }
 
@@ -263,6 +114,9 @@ void SlicedReplies::cancel(std::uint64_t session_id) {
     }
     const auto found = std::ranges::find_if(detached_, is_cancelled);
     if (found != detached_.end()) discard(take_detached(static_cast<std::size_t>(found - detached_.begin())));
+    for (Jobs* const jobs : {&interleaved_, &waiting_}) {
+        if (const auto job = std::ranges::find_if(*jobs, is_cancelled); job != jobs->end()) discard(take(*jobs, job));
+    }
 }
 
 void SlicedReplies::discard(std::unique_ptr<Job> job) {
@@ -282,7 +136,14 @@ std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_running(Lane& lane) {
 std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_detached(std::size_t index) {
     std::unique_ptr<Job> job = std::move(detached_[index]);
     detached_.erase(detached_.begin() + static_cast<std::ptrdiff_t>(index));
-    job->lane.end_detached();
+    job->lane->end_detached();
+    job->session.held_bytes = 0;
+    return job;
+}
+
+std::unique_ptr<SlicedReplies::Job> SlicedReplies::take(Jobs& jobs, const Jobs::iterator& position) {
+    std::unique_ptr<Job> job = std::move(*position);
+    jobs.erase(position);
     job->session.held_bytes = 0;
     return job;
 }
@@ -291,7 +152,10 @@ std::int64_t SlicedReplies::next_work_us() const {
     if (!has_work_) return kNeverUs;
     if (std::ranges::any_of(lanes_, &SliceLane::has_work, &Lane::turns)) return 0;
     const bool is_running = std::ranges::any_of(lanes_, [](const Lane& lane) { return lane.running != nullptr; });
-    return is_running || !std::ranges::all_of(detached_, &Job::is_on_worker) ? pacer_.next_us() : requeue_us_;
+    const bool needs_slice = is_running || !std::ranges::all_of(detached_, &Job::is_on_worker);
+    return std::min({needs_slice ? pacer_.next_us() : requeue_us_,
+                     interleaved_.empty() ? kNeverUs : interleaved_pacer_.next_us(),
+                     waiting_.empty() ? kNeverUs : poll_us_});
 }
 
 void SlicedReplies::requeue_postponed() {
@@ -310,7 +174,8 @@ void SlicedReplies::run_slice() {
     if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
     continue_detached();
-    has_work_ = requeue_us_ != kNeverUs || !detached_.empty() ||
+    continue_interleaved();
+    has_work_ = requeue_us_ != kNeverUs || !detached_.empty() || interleaved_count() != 0 ||
                 !std::ranges::all_of(lanes_, &SliceLane::is_free, &Lane::turns);
 }
 
@@ -365,6 +230,39 @@ void SlicedReplies::continue_detached() {
     }
 }
 
+void SlicedReplies::enqueue_interleaved(std::unique_ptr<Job> job) {
+    if (!job->is_waiting()) return interleaved_.push_back(std::move(job));
+    if (waiting_.empty()) poll_us_ = server_.clock.steady_us() + kWaitingPollUs;
+    waiting_.push_back(std::move(job));
+}
+
+// The first job runs until it ends, waits or has used the rest of the slice.
+void SlicedReplies::continue_interleaved() {
+    if (!waiting_.empty() && server_.clock.steady_us() >= poll_us_) {
+        std::ranges::move(waiting_, std::back_inserter(interleaved_));
+        waiting_.clear();
+    }
+    if (interleaved_.empty()) return;
+    const auto end_turn = [this] {
+        Job& job = *interleaved_.front();
+        enqueue_interleaved(take(interleaved_, interleaved_.begin()));
+        account_for(job);
+    };
+    bool is_in_turn = false;
+    interleaved_pacer_.run([&] {
+        const bool has_more = interleaved_.front()->run_steps();
+        is_in_turn = has_more && !interleaved_.front()->is_waiting();
+        if (!has_more) {
+            send_reply(*take(interleaved_, interleaved_.begin()));
+            wake_waiting();
+        } else if (!is_in_turn) {
+            end_turn();
+        }
+        return !interleaved_.empty();
+    });
+    if (is_in_turn) end_turn();
+}
+
 void SlicedReplies::account_for(Job& job) {
     job.charge_client();
     if (job.session.ended) probe_connection(job);
@@ -385,11 +283,12 @@ void SlicedReplies::probe_connection(Job& job) {
 }
 
 void SlicedReplies::complete(Lane& lane, std::unique_ptr<Job> ended) {
-    Job& job = *ended;
-    if (job.must_restart) {
-        ++job.restarts;
-        return enqueue(lane, std::move(ended));
-    }
+    if (!ended->must_restart) return send_reply(*ended);
+    ++ended->restarts;
+    enqueue(lane, std::move(ended));
+}
+
+void SlicedReplies::send_reply(Job& job) {
     Session& session = job.session;
     const std::uint64_t took_ns = CycleClock::ns(job.ticks);
     if (server_.call_recorder.wants(job.request, took_ns, job.elements.bytes()))

@@ -11,13 +11,16 @@
 // There is one lane for scans of the keyspace and one for pinned values, so that a long KEYS does not delay the others. Precomputations
 // take their turns in the second.
 //
+// Interleaved commands (search queries) need no lane. They take turns in one slice per event-loop iteration. One that waits
+// gets a step about every millisecond.
+//
 // Invariants:
 //   1. A lane runs one command at a time, and at most `search-workers` are detached. That bounds the memory of unfinished
 //      replies.
 //   2. If a writer has waited for a command, nothing is pinned here until that writer has had its turn. So readers starve
 //      neither a writer of several keys nor the replication stream.
 //   3. A command that was cancelled holds no pin and no scan.
-//   4. Each suspended client has a job here: running, detached, queued or postponed.
+//   4. Each suspended client has a job here: running, detached, queued, postponed, interleaved or waiting.
 //   5. The scratch space and unfinished reply of a command count for the limits of its client, but not for maxmemory.
 #pragma once
 
@@ -48,6 +51,7 @@ class SlicedReplies final : public Slicer {
     [[nodiscard]] bool accepts(const Context& cx) const override;
     Status reply(Context& cx, ReplyKind kind, const Entry* entry,
                  absl::FunctionRef<Steps(SlicedOutput&)> start) override;
+    Status interleave(Context& cx, absl::FunctionRef<Steps(SlicedOutput&)> start) override;
     void yield(const Context& cx) override;
 
     // One slice, after waiting writers were resumed. Its replies are sent in the next iteration.
@@ -58,6 +62,10 @@ class SlicedReplies final : public Slicer {
     // When work() has to be called next, by the steady clock.
     [[nodiscard]] std::int64_t next_work_us() const;
 
+    // What interleaved commands wait for may have happened.
+    void wake_waiting() { poll_us_ = 0; }
+    [[nodiscard]] std::size_t interleaved_count() const { return interleaved_.size() + waiting_.size(); }
+
     // For Precomputations. The lane gives turns from now until it is free.
     [[nodiscard]] SliceLane& use_value_lane() {
         has_work_ = true;
@@ -66,6 +74,7 @@ class SlicedReplies final : public Slicer {
 
   private:
     class Job;
+    using Jobs = std::deque<std::unique_ptr<Job>>;
     struct Lane {
         SliceLane turns;
         std::unique_ptr<Job> running;
@@ -81,19 +90,27 @@ class SlicedReplies final : public Slicer {
     void continue_running(Lane& lane);
     bool detach_running(Lane& lane);
     void continue_detached();
+    void enqueue_interleaved(std::unique_ptr<Job> job);
+    void continue_interleaved();
     void abort_queries_that_delay_voter();
     void account_for(Job& job);
     void discard(std::unique_ptr<Job> job);
     static std::unique_ptr<Job> take_running(Lane& lane);
     std::unique_ptr<Job> take_detached(std::size_t index);
+    static std::unique_ptr<Job> take(Jobs& jobs, const Jobs::iterator& position);
     static void probe_connection(Job& job);
     void complete(Lane& lane, std::unique_ptr<Job> ended);
+    void send_reply(Job& job);
 
     Server& server_;
     SlicePacer pacer_;
+    SlicePacer interleaved_pacer_;
     std::unique_ptr<Workers> workers_;  // before the jobs
     std::array<Lane, 2> lanes_;
     std::vector<std::unique_ptr<Job>> detached_;
+    Jobs interleaved_;
+    Jobs waiting_;
+    std::int64_t poll_us_ = 0;  // when the waiting jobs get another step
     std::size_t next_lane_ = 0;
     std::int64_t requeue_us_ = kNeverUs;  // when the postponed jobs get another turn
     const Job* retried_ = nullptr;        // its turn has come

@@ -30,7 +30,7 @@ constexpr SettingsSection kSettingsSections[] = {
     {"Backing stores", add_store_rows},
     {"Namespaces", add_namespace_rows},
     {"Bloom and cuckoo filters", add_filter_rows},
-    {"Vector queries", add_search_rows},
+    {"Search and vector queries", add_search_rows},
     {"Time series", add_timeseries_rows},
     {"Persistence", add_persistence_rows},
     {"Replication and voters", add_replication_rows},

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The metrics of search indexes. They are totals, because an application may create an index per user.
+#pragma once
+
+#include "server/metrics/metric.h"
+
+namespace keel::catalog {
+
+inline constexpr Metric kSearch[] = {
+    describe("Indexes in all databases"),
+    gauge("search_number_of_indexes", "keel_search_indexes"),
+    describe("Their documents. A key counts once for each index that has it"),
+    gauge("search_documents", "keel_search_documents"),
+    describe("Their memory, which counts toward `maxmemory`"),
+    gauge("search_used_memory_indexes", "keel_search_index_bytes"),
+    describe("Indexes that are scanning the existing keys. Their queries wait"),
+    gauge("search_building_indexes", "keel_search_building_indexes"),
+    describe("Vectors that are not yet linked into a graph. Queries scan them"),
+    gauge("search_pending_vectors", "keel_search_pending_vectors"),
+    describe("How often the existing indexes have excluded a key because of an invalid value"),
+    gauge("search_indexing_failures", "keel_search_indexing_failures"),
+    describe("Queries that are running in slices or waiting for an index"),
+    gauge("search_running_queries", "keel_search_running_queries"),
+    describe("Loaded definitions that this server cannot use. They are saved again; the log has the reasons"),
+    gauge("search_unsupported_indexes", "keel_search_unsupported_indexes"),
+};
+
+}  // namespace keel::catalog
