@@ -22,7 +22,7 @@ def sub(words):
 
 
 def module_categories(words, ours, theirs):
-    extra = {b"array", b"json", b"timeseries", b"bloom", b"cuckoo", b"cms", b"topk", b"tdigest"}
+    extra = {b"array", b"search", b"json", b"timeseries", b"bloom", b"cuckoo", b"cms", b"topk", b"tdigest"}
     return len(words) == 2 and (command(words), sub(words)) == (b"ACL", b"CAT") and set(ours) == set(theirs) | extra
 
 

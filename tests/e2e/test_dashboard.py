@@ -249,6 +249,17 @@ def test_sentinel(page, start):
         check_page(page, "sentinel")
 
 
+def test_search_indexes(page, start):
+    server = with_metrics(start)()
+    with server.client() as c:
+        c.pipeline([["FT.CREATE", "i", "SCHEMA", "n", "NUMERIC"], ["HSET", "a", "n", 1], ["HSET", "b", "n", 2]])
+        open_dashboard(page, server)
+        wait_rows(page, "search-totals", lambda found: [row[:2] for row in found] == [["1", "2"]])
+        check_page(page, "search")
+        assert c("FT.DROPINDEX", "i") == "OK"
+        wait_for(lambda: page.texts("#search") == [])
+
+
 def test_namespaces(page, start):
     server = with_metrics(start)({"namespace": ["cache cache: maxmemory 100kb policy allkeys-lru", "orders order: maxmemory 1mb"]})
     with server.client() as c:

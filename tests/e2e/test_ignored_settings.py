@@ -91,10 +91,10 @@ def test_config_set_warns_for_exactly_the_ignored_settings(start):
 
 
 def test_modules_and_their_settings_warn_and_survive_config_rewrite(start):
-    server = start({"loadmodule": "./modules/redisearch/redisearch.so", "search-timeout": 100, "json.max-depth": 5})
-    assert " # 'loadmodule ./modules/redisearch/redisearch.so' is ignored" in server.log()
-    assert warned_settings(server.log()) == {"search-timeout", "json.max-depth"}
+    server = start({"loadmodule": "./modules/redisgraph/redisgraph.so", "search-gc-scan-size": 100, "json.max-depth": 5})
+    assert " # 'loadmodule ./modules/redisgraph/redisgraph.so' is ignored" in server.log()
+    assert warned_settings(server.log()) == {"search-gc-scan-size", "json.max-depth"}
     with server.client() as c:
         assert c("CONFIG", "REWRITE") == "OK"
-    assert "\nloadmodule ./modules/redisearch/redisearch.so\nsearch-timeout 100\n" in server.config_text()
+    assert "\nloadmodule ./modules/redisgraph/redisgraph.so\nsearch-gc-scan-size 100\n" in server.config_text()
     assert start({"ts-port": 1}, ready=False).wait_exit() == 1

@@ -10,11 +10,12 @@ from resp import Error
 def test_built_in_modules_are_listed(c3):
     names = [b"ReJSON", b"timeseries", b"bf"]
     modules = [{b"name": name, b"ver": 80800, b"path": b"", b"args": []} for name in names]
-    modules.append({**modules[0], b"name": b"vectorset", b"ver": 1})
+    modules += [{**modules[0], b"name": b"vectorset", b"ver": 1}, {**modules[0], b"name": b"search"}]
     assert len(c3("COMMAND", "LIST", "FILTERBY", "MODULE", "vectorset")) == 13
     assert c3("MODULE", "LIST") == c3("HELLO")[b"modules"] == modules
     assert all(b"module:name=%s,ver=80800," % name in c3("INFO", "modules") for name in names)
-    assert c3("COMMAND", "LIST", "FILTERBY", "MODULE", "search") == []
+    assert b"ft.search" in c3("COMMAND", "LIST", "FILTERBY", "MODULE", "search")
+    assert c3("COMMAND", "LIST", "FILTERBY", "MODULE", "graph") == []
     commands = c3("COMMAND", "LIST", "FILTERBY", "MODULE", "bf")
     assert {name.split(b".")[0] for name in commands} == {b"bf", b"cf", b"cms", b"topk", b"tdigest"}
 
@@ -42,9 +43,15 @@ def test_arguments_of_valkeys_bloom_module(start):
 
 
 @keel_only
+def test_arguments_of_the_search_module(start):
+    with start({"loadmodule": "redisearch.so NOGC TIMEOUT 70 MINPREFIX 3 ON_TIMEOUT RETURN DEFAULT_DIALECT 2"}).client() as c:
+        assert [config_get(c, "search-" + name) for name in ("timeout", "on-timeout", "default-dialect")] == ["70", "return", "2"]
+
+
+@keel_only
 def test_module_settings_may_precede_loadmodule(start):
-    server = start({"search-timeout": 100, "bf.bloom-defrag-enabled": "no"}, args=["--loadmodule", "redisearch.so"])
-    assert "'search-timeout' is ignored" in server.log()
+    server = start({"search-gc-scan-size": 100, "bf.bloom-defrag-enabled": "no"}, args=["--loadmodule", "redisearch.so"])
+    assert "'search-gc-scan-size' is ignored" in server.log()
 
 
 @keel_only
@@ -59,7 +66,7 @@ def test_help(c):
 
 
 LOADING = [("LOAD", "/some/module.so"), ("LOAD", "/some/module.so", "an", "argument"), ("LOADEX", "/some/module.so", "CONFIG", "a", "b", "ARGS", "c"),
-           ("UNLOAD", "search")]
+           ("UNLOAD", "graph")]
 
 
 @pytest.mark.parametrize("words", LOADING, ids=[" ".join(words) for words in LOADING])

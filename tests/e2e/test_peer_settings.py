@@ -58,7 +58,7 @@ def test_acl_rules_may_name_every_command_and_category_of_the_peer(peer, c):
 
 
 def test_acl_rules_for_unsupported_commands_are_kept_and_grant_nothing(start):
-    rules = "-@all +get +@search +ft.search"
+    rules = "-@all +get +_ft.debug +search.clusterinfo"
     server = start({"user": "u on nopass ~* " + rules})
     with server.client() as c:
         assert c("ACL", "LIST")[1].decode().endswith(rules)

@@ -17,7 +17,7 @@ GLOBAL = {"flushall", "flushdb", "swapdb", "function|load", "function|delete", "
 # Commands that need a second server or a cluster; tests/e2e covers them.
 NOT_GENERATED = {"migrate", "trimslots", "cluster|flushslot", "sflush"}
 # Types that keel or the packaged peers lack; tests/e2e/test_extension_replay.py and test_vector_sets.py cover keel's.
-UNSUPPORTED_GROUPS = {"module", "json", "timeseries", "bf", "cf", "cms", "topk", "tdigest", "vector_set"}
+UNSUPPORTED_GROUPS = {"module", "json", "timeseries", "bf", "cf", "cms", "topk", "tdigest", "vector_set", "search"}
 FIELD_TTL_COMMANDS = {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "hgetex", "hsetex"}
 # Attempts to change data with an order of options before it counts as not accepted.
 MAX_ATTEMPTS = 5
