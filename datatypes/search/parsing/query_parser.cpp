@@ -132,7 +132,7 @@ class QueryParser {
 
     Result<Operand> read_operand() {
         in_.skip_separators();
-        if (++depth_ > kMaxQueryDepth) {
+        if (depth_++ > kMaxQueryDepth) {
             return in_.error_at(in_.offset(), fmt::format("Query is nested deeper than {} levels", kMaxQueryDepth));
         }
         KEEL_TRY(Operand && operand, read_plain_operand());
@@ -144,6 +144,7 @@ class QueryParser {
 
     Result<Operand> read_plain_operand() {
         if (in_.accept_adjacent("(")) {
+            KEEL_TRY(count_group());
             KEEL_TRY(Operand && group, read_alternatives());
             KEEL_TRY(in_.expect(")"));
             return std::move(group);
@@ -163,6 +164,11 @@ class QueryParser {
         if (in_.accept_keyword("ismissing") && in_.accept("(")) return read_missing();
         in_.rewind(start);
         return read_words();
+    }
+
+    Status count_group() {
+        if (++group_count_ <= 2 * kMaxOperands) return {};
+        return in_.error_at(in_.offset(), "Query has too many parentheses");
     }
 
     Status set_attribute(QueryNode& node, Bytes name, Bytes value) {
@@ -349,6 +355,7 @@ class QueryParser {
     const QueryOptions& options_;
     Scope scope_;
     std::size_t depth_ = 0;
+    std::size_t group_count_ = 0;
     std::shared_ptr<VectorClause> last_vector_range_;  // writable, for the attributes that follow it
 };
 
