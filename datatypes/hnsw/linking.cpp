@@ -108,7 +108,7 @@ class LayerEditor {
         if (graph_.free_links(node, layer_) < 2) return;
         // The node is inserted into the link that it shortens most.
         NodeId far = 0;
-        float best_gain = -4;
+        float best_gain = -std::numeric_limits<float>::infinity();
         for (const Neighbor other : neighbors) {
             const float gain = other.distance() - graph_.distance(node, other.node());
             if (gain > best_gain) std::tie(far, best_gain) = std::pair{other.node(), gain};

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstring>
 
+#include "datatypes/hnsw/lane_sum.h"
 #include "protocol/base/check.h"
 
 namespace keel::hnsw {
@@ -37,11 +38,12 @@ float norm_of(std::span<const float> values) {
 
 }  // namespace
 
-Space::Space(std::uint32_t dimension, Quantization quantization)
+Space::Space(std::uint32_t dimension, Quantization quantization, Geometry geometry)
     : kernels_(supported_kernels().back()),
       dimension_(dimension),
       code_bytes_(code_bytes_for(dimension, quantization)),
-      quantization_(quantization) {
+      quantization_(quantization),
+      geometry_(geometry) {
     KEEL_CHECK(dimension >= 1 && dimension <= kMaxDimension);
 }
 
@@ -62,17 +64,37 @@ std::string Space::encode(std::vector<float> values) const {
     KEEL_CHECK(values.size() == dimension_);
     std::string point(point_bytes(), '\0');
     char* const code = point.data() + sizeof(Scale);
-    Scale scale{.norm = norm_of(values), .range = 0};
-    for (float& value : values) value /= scale.norm;
+    Scale scale{};
+    if (geometry_ == Geometry::angular) {
+        scale.norm = norm_of(values);
+        for (float& value : values) value /= scale.norm;
+    }
     if (quantization_ == Quantization::int8) {
-        scale.range = quantize_to_int8(values, code);
+        scale.range = with_best_instructions([&] { return quantize_to_int8(values, code); });
     } else if (quantization_ == Quantization::float32) {
         std::memcpy(code, values.data(), code_bytes_);
     } else {
         for (std::size_t i = 0; i < dimension_; ++i) code[i / 8] |= static_cast<char>((values[i] > 0 ? 1 : 0) << i % 8);
     }
     store(point.data(), scale);
+    if (geometry_ == Geometry::euclidean) store(point.data(), dot_product(point.data(), point.data()));
     return point;
+}
+
+float Space::error_of(std::span<const float> values, const char* point) const {
+    if (quantization_ == Quantization::float32) return 0;
+    const float step = scale_of(point).range / kMaxInt8;
+    return std::sqrt(sum_in_lanes(dimension_, [=](std::size_t i) {
+        const float error = values[i] - step * static_cast<float>(load<std::int8_t>(point + sizeof(Scale) + i));
+        return error * error;
+    }));
+}
+
+float Space::squared_difference(const char* x, const char* y) const {
+    return sum_in_lanes(dimension_, [=](std::size_t i) {
+        const float difference = load<float>(x + sizeof(float) * i) - load<float>(y + sizeof(float) * i);
+        return difference * difference;
+    });
 }
 
 std::vector<float> Space::decode(const char* point) const {

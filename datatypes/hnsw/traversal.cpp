@@ -23,6 +23,10 @@ class VisitedNodes {
             hashed_.reserve(16 * width);
     }
 
+    void cover(std::size_t nodes) {
+        if (!bits_.empty()) bits_.resize(nodes / 64 + 1);
+    }
+
     // Marks the nodes, and returns those that were unmarked.
     std::span<const NodeId> visit(std::span<const NodeId> nodes, NodeId* space) {
         NodeId* end = space;
@@ -71,6 +75,7 @@ class BeamSearch {
 
     // Returns false if every node of the beam has been expanded.
     bool step() {
+        visited_.cover(graph_.size());
         const std::size_t node_ns = graph_.space().distance_ns() + width_ / 32;
         for (std::size_t spent_ns = 0; spent_ns < kStepNs && next_ < beam_.size();)
             spent_ns += (1 + expand_next()) * node_ns;

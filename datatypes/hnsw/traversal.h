@@ -33,7 +33,8 @@ class NodeFilter {
 // A start for a traversal of `layer` with this width, found on the layers above it. The graph must not be empty.
 [[nodiscard]] Neighbor descend(const Graph& graph, const char* point, unsigned layer, std::size_t width);
 
-// A beam search. It finds fewer than `width` nodes only if no more are reachable from `start`.
+// A beam search. It finds fewer than `width` nodes only if no more are reachable from `start`. Nodes and links
+// may be added between its steps.
 Steps traverse(const Graph& graph, const char* point, unsigned layer, Neighbor start, std::size_t width,
                Neighbors& out);
 [[nodiscard]] std::size_t estimate_traversal_ns(const Graph& graph, std::size_t width);
