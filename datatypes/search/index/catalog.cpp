@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/index/catalog.h"
+
+namespace keel::search {
+
+Catalog::Catalog(Keyspace& keyspace, LazyFree& lazy_free) : keyspace_(keyspace), lazy_free_(lazy_free) {
+    keyspace_.search = this;
+}
+
+Catalog::~Catalog() {
+    keyspace_.remove_observer(*this);
+    keyspace_.search = nullptr;
+}
+
+// ---- Lookups
+
+const Catalog::DatabaseIndexes& Catalog::find_group(const Database& db) const {
+    static const DatabaseIndexes kEmpty;
+    const auto found = groups_.find(&db);
+    return found == groups_.end() ? kEmpty : found->second;
+}
+
+const Catalog::Indexes& Catalog::indexes(const Database& db) const { return find_group(db).indexes; }
+const Catalog::Indexes& Catalog::aliases(const Database& db) const { return find_group(db).aliases; }
+
+std::shared_ptr<Index> Catalog::find(const Database& db, Bytes name) const {
+    for (const Indexes* const names : {&indexes(db), &aliases(db)}) {
+        if (const auto found = names->find(name); found != names->end()) return found->second;
+    }
+    return nullptr;
+}
+
+std::vector<std::shared_ptr<Index>> Catalog::all() const {
+    std::vector<std::shared_ptr<Index>> found;
+    for (const auto& [db, group] : groups_) {
+        for (const auto& [name, index] : group.indexes) found.push_back(index);
+    }
+    std::ranges::stable_sort(found, {}, [](const auto& index) { return index->db().index(); });
+    return found;
+}
+
+Catalog::Totals Catalog::totals() const {
+    Totals sum;
+    for (const std::shared_ptr<Index>& index : all()) {
+        ++sum.indexes;
+        sum.scanning_indexes += index->is_scanning() ? 1 : 0;
+        sum.documents += index->contents().size();
+        sum.memory_bytes += index->contents().memory();
+        sum.pending_keys += index->pending_keys();
+        sum.pending_vectors += index->pending_vectors();
+        sum.failures += index->failures().count;
+    }
+    return sum;
+}
+
+std::size_t Catalog::uncounted_bytes() const {
+    std::size_t bytes = 0;
+    for (const Index* const index : busy_) bytes += index->garbage_bytes();
+    return bytes;
+}
+
+// ---- Definitions
+
+// Each database is observed under the prefix that its indexes have in common.
+void Catalog::update_filters() {
+    keyspace_.changes.report(ChangeCause::command);
+    keyspace_.remove_observer(*this);
+    for (const auto& [db, group] : groups_) {
+        const Bytes first = group.by_prefix.begin()->first;
+        const auto* const end = std::ranges::mismatch(first, group.by_prefix.rbegin()->first).in1;
+        keyspace_.add_observer(*this, {.db = db, .prefix = {first.begin(), end}});
+    }
+    has_stale_filters_ = false;
+}
+
+std::shared_ptr<Index> Catalog::create(const Database& db, Definition definition, bool scans) {
+    auto index = std::make_shared<Index>(keyspace_, db, lazy_free_, std::move(definition));
+    DatabaseIndexes& group = groups_[&db];
+    const bool is_new = group.indexes.emplace(index->definition().name, index).second;
+    KEEL_CHECK(is_new);
+    for (const Bytes prefix : index->prefixes()) {
+        group.by_prefix.emplace(prefix, index.get());
+        ++group.prefix_lengths[prefix.size()];
+    }
+    update_filters();
+    if (scans) index->start_scan();
+    busy_.insert(index.get());
+    return index;
+}
+
+void Catalog::drop(Index& index) {
+    const Database* const db = &index.db();
+    DatabaseIndexes& group = groups_.at(db);
+    index.drop();
+    busy_.erase(&index);
+    for (const Bytes prefix : index.prefixes()) {
+        group.by_prefix.erase(std::find_if(group.by_prefix.lower_bound(prefix), group.by_prefix.end(),
+                                           [&index](const auto& one) { return one.second == &index; }));
+        if (--group.prefix_lengths[prefix.size()] == 0) group.prefix_lengths.erase(prefix.size());
+    }
+    std::erase_if(group.aliases, [&index](const auto& alias) { return alias.second.get() == &index; });
+    group.indexes.erase(group.indexes.find(index.definition().name));
+    if (group.indexes.empty()) groups_.erase(db);
+    has_stale_filters_ = true;  // observers cannot be removed during a report
+}
+
+void Catalog::set_alias(const Database& db, Bytes alias, std::shared_ptr<Index> index) {
+    Indexes& names = groups_.at(&db).aliases;
+    if (index == nullptr)
+        names.erase(std::string{alias});
+    else
+        names[std::string{alias}] = std::move(index);
+}
+
+// ---- Changes of keys
+
+template <typename Visit>
+void Catalog::each_index_of(const Database& db, Bytes key, Visit visit) {
+    const DatabaseIndexes& group = find_group(db);
+    for (const auto& [length, count] : group.prefix_lengths) {
+        if (length > key.size()) return;
+        for (auto [at, end] = group.by_prefix.equal_range(key.substr(0, length)); at != end; ++at) visit(*at->second);
+    }
+}
+
+void Catalog::before_change(const Database& db, const Entry& entry) {
+    ++unreported_keys_;
+    each_index_of(db, entry.key(), [&entry](Index& index) { index.before_change(entry); });
+}
+
+// A command or a slice of expiry can change thousands of keys. Only the last few are applied at once.
+void Catalog::after_change(const Database& db, const Key& key, const Entry* now, ChangeCause cause) {
+    constexpr std::size_t kMaxInlineKeys = 16;
+    if (unreported_keys_ > 0) --unreported_keys_;
+    Urgency urgency = unreported_keys_ < kMaxInlineKeys ? Urgency::now_if_small : Urgency::later;
+    if (cause == ChangeCause::load) urgency = Urgency::now;
+    each_index_of(db, key.text, [&](Index& index) {
+        index.after_change(key.text, now, urgency);
+        schedule(index);
+    });
+}
+
+void Catalog::on_reset(const Database& db) {
+    unreported_keys_ = 0;
+    while (!indexes(db).empty()) drop(*indexes(db).begin()->second);
+}
+
+// ---- Background work
+
+void Catalog::schedule(Index& index) {
+    if (index.has_work() && !index.is_dropped()) busy_.insert(&index);
+}
+
+Progress Catalog::step() {
+    if (has_stale_filters_) update_filters();
+    for (std::size_t left = busy_.size(); left > 0; --left) {
+        const auto next = busy_.upper_bound(last_stepped_);
+        last_stepped_ = next == busy_.end() ? *busy_.begin() : *next;
+        const Progress progress =
+            last_stepped_->step(last_stepped_->is_scanning() && memory_state() == MemoryState::available);
+        if (progress == Progress::working) return progress;
+        if (progress == Progress::idle) busy_.erase(last_stepped_);
+    }
+    return busy_.empty() ? Progress::idle : Progress::waiting;
+}
+
+}  // namespace keel::search

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Catalog: the indexes and aliases of all databases. It is one key observer, and finds the indexes of a key by its prefix.
+//
+// Invariants:
+//   1. Without indexes, it is not registered as an observer and has no work.
+//   2. Indexes follow their database through SWAPDB. A flush drops them.
+//   3. Each index that has work is in `busy_`.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "datatypes/search/index/index.h"
+
+namespace keel::search {
+
+// With respect to maxmemory.
+enum class MemoryState : std::uint8_t { available, being_freed, exhausted };
+
+class Catalog final : private KeyObserver {
+  public:
+    using Indexes = std::map<std::string, std::shared_ptr<Index>, std::less<>>;
+
+    struct Counters {
+        std::uint64_t queries = 0;
+        std::uint64_t timeouts = 0;
+        std::uint64_t restarts = 0;  // of queries
+    };
+    struct Totals {
+        std::size_t indexes = 0;
+        std::size_t scanning_indexes = 0;
+        std::size_t documents = 0;
+        std::size_t memory_bytes = 0;
+        std::size_t pending_keys = 0;
+        std::size_t pending_vectors = 0;
+        std::uint64_t failures = 0;
+    };
+
+    // Sets Keyspace::search.
+    Catalog(Keyspace& keyspace, LazyFree& lazy_free);
+    ~Catalog();
+    Catalog(const Catalog&) = delete;
+    Catalog& operator=(const Catalog&) = delete;
+
+    // By name or alias. Null if there is none.
+    [[nodiscard]] std::shared_ptr<Index> find(const Database& db, Bytes name) const;
+    [[nodiscard]] const Indexes& indexes(const Database& db) const;
+    [[nodiscard]] const Indexes& aliases(const Database& db) const;
+    // Of all databases.
+    [[nodiscard]] std::vector<std::shared_ptr<Index>> all() const;
+    [[nodiscard]] Totals totals() const;
+    // Memory that step() will free. It should not cause evictions.
+    [[nodiscard]] std::size_t uncounted_bytes() const;
+
+    // No index may have its name. The new one is scheduled.
+    std::shared_ptr<Index> create(const Database& db, Definition definition, bool scans);
+    void drop(Index& index);
+    // Null removes the alias.
+    void set_alias(const Database& db, Bytes alias, std::shared_ptr<Index> index);
+    // Call it after changing an index directly.
+    void schedule(Index& index);
+
+    [[nodiscard]] bool has_work() const { return !busy_.empty() || has_stale_filters_; }
+    // Only between commands, and not while loading.
+    Progress step();
+
+    std::function<MemoryState()> memory_state = [] { return MemoryState::available; };
+    Counters counters;
+
+  private:
+    struct DatabaseIndexes {
+        Indexes indexes;
+        Indexes aliases;
+        std::multimap<Bytes, Index*> by_prefix;
+        std::map<std::size_t, std::size_t> prefix_lengths;  // with their counts
+    };
+
+    void before_change(const Database& db, const Entry& entry) override;
+    void after_change(const Database& db, const Key& key, const Entry* now, ChangeCause cause) override;
+    void on_reset(const Database& db) override;
+
+    [[nodiscard]] const DatabaseIndexes& find_group(const Database& db) const;
+    template <typename Visit>
+    void each_index_of(const Database& db, Bytes key, Visit visit);
+    void update_filters();
+
+    Keyspace& keyspace_;
+    LazyFree& lazy_free_;
+    std::map<const Database*, DatabaseIndexes> groups_;
+    std::set<Index*> busy_;
+    Index* last_stepped_ = nullptr;  // only compared
+    std::size_t unreported_keys_ = 0;
+    bool has_stale_filters_ = false;
+};
+
+}  // namespace keel::search

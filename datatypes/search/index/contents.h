@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Contents: the documents of an index and the structures of its fields. It knows nothing of the keyspace.
+//
+//     const std::size_t work = contents.compare(doc, record);
+//     contents.apply(doc, record).finish();
+//
+// Invariants:
+//   1. A document keeps its id, and only its changed fields are touched.
+//   2. Other documents may be applied between the steps of apply(). Queries must wait until it has ended.
+//   3. A key that is not live has an id only while the expiry of a hash field could make it live.
+#pragma once
+
+#include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/search/index/number_index.h"
+#include "datatypes/search/index/tag_index.h"
+#include "datatypes/search/index/text_index.h"
+#include "datatypes/search/index/vector_index.h"
+
+namespace keel::search {
+
+// At most one pointer is set.
+struct FieldIndex {
+    std::unique_ptr<NumberIndex> numbers;
+    std::unique_ptr<TagIndex> tags;
+    std::unique_ptr<VectorIndex> vectors;
+    DocSet present;  // only with INDEXMISSING
+};
+
+class Contents {
+  public:
+    Contents(std::shared_ptr<const Schema> schema, const Synonyms& synonyms, LazyFree& lazy_free);
+
+    [[nodiscard]] const NameTable& keys() const { return keys_; }
+    [[nodiscard]] const DocSet& live() const { return live_; }
+    [[nodiscard]] std::size_t size() const { return live_count_; }
+    [[nodiscard]] const FieldIndex& field(FieldId id) const { return fields_[id]; }
+    [[nodiscard]] const TextIndex& text() const { return *text_; }
+    // Empty without SCORE_FIELD.
+    [[nodiscard]] const PagedColumn<float>& scores() const { return scores_; }
+    [[nodiscard]] const std::vector<FieldId>& vector_fields() const { return vector_fields_; }
+    [[nodiscard]] std::size_t memory() const;
+    [[nodiscard]] bool has_expired(UnixMs now) const { return !expiring_.empty() && expiring_.begin()->first <= now; }
+
+    // apply() must follow for a new key.
+    DocId add_key(Bytes key) { return keys_.find_or_add(key); }
+    // Marks the changed fields. Returns the work, as bytes of text that take as long. `doc` is kNoDoc for a new key.
+    std::size_t compare(DocId doc, Record& record) const;
+    Steps apply(DocId doc, const Record& record);
+    // Requires has_expired(). The caller must apply the document again.
+    DocId take_expired();
+
+    // After each of these, all documents must be applied again.
+    void extend(std::shared_ptr<const Schema> schema);
+    void invalidate_text() { text_->invalidate(); }
+    void use_float_codes(FieldId id);
+
+  private:
+    void set_expiry(DocId doc, UnixMs time);
+
+    std::shared_ptr<const Schema> schema_;
+    const Synonyms& synonyms_;
+    LazyFree& lazy_free_;
+    NameTable keys_;
+    DocSet live_;
+    std::size_t live_count_ = 0;
+    std::vector<FieldIndex> fields_;
+    std::vector<FieldId> vector_fields_;
+    std::unique_ptr<TextIndex> text_;
+    PagedColumn<float> scores_;
+    PagedColumn<UnixMs> expiry_times_;  // 0: none
+    absl::btree_set<std::pair<UnixMs, DocId>> expiring_;
+};
+
+// Frees a large structure in the background.
+template <typename T>
+void retire(LazyFree& lazy_free, std::unique_ptr<T> garbage) {
+    constexpr std::size_t kMaxInlineBytes = std::size_t{128} << 10;
+    const std::size_t bytes = garbage == nullptr ? 0 : garbage->memory();
+    if (bytes <= kMaxInlineBytes) return;
+    lazy_free.submit(
+        0, [owner = std::make_shared<std::unique_ptr<T>>(std::move(garbage))] { owner->reset(); }, bytes);
+}
+
+}  // namespace keel::search

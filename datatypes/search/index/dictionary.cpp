@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/index/dictionary.h"
+
+namespace keel::search {
+
+const Term* Dictionary::find(Bytes name) const {
+    const std::optional<TermId> id = names_.find(name);
+    return id && terms_[*id].documents != 0 ? &terms_[*id] : nullptr;
+}
+
+Steps Dictionary::expand(const Pattern& pattern, absl::FunctionRef<void(const Term&)> visit) const {
+    StepMeter meter;
+    const auto test = [&](TermId id) {
+        if (pattern.matches(names_.name(id)) && terms_[id].documents != 0) visit(terms_[id]);
+        return meter.add(names_.name(id).size());
+    };
+    const Bytes prefix = pattern.fixed_prefix();
+    if (prefix.empty()) {
+        for (TermId id = 0; id < names_.end(); ++id) {
+            if (test(id)) co_await kEndOfStep;
+        }
+        co_return;
+    }
+    for (auto at = ordered_.lower_bound(prefix); at != ordered_.end() && names_.name(at->id).starts_with(prefix);
+         ++at) {
+        if (test(at->id)) co_await kEndOfStep;
+    }
+}
+
+std::size_t Dictionary::memory() const {
+    return names_.memory() + terms_.memory() + ordered_.size() * sizeof(Ordered) * 4 / 3 + posting_bytes_;
+}
+
+Dictionary::Ordered Dictionary::ordered(TermId id) const {
+    const Bytes name = names_.name(id);
+    std::uint32_t head = 0;
+    for (std::size_t i = 0; i < sizeof(head); ++i)
+        head = head << 8 | (i < name.size() ? load<std::uint8_t>(&name[i]) : 0U);
+    return {head, id};
+}
+
+bool Dictionary::post(TermId id, Occurrence occurrence) {
+    Term& term = terms_.edit(id);
+    if (!term.postings.add(occurrence, posting_bytes_)) return false;
+    ++records_;
+    if (++term.documents == 1 && is_ordered_) ordered_.insert(ordered(id));
+    return true;
+}
+
+void Dictionary::unpost(TermId id, DocId doc) {
+    Term& term = terms_.edit(id);
+    if (!term.postings.remove(doc, posting_bytes_)) return;
+    --records_;
+    if (--term.documents != 0) return;
+    if (is_ordered_) ordered_.erase(ordered(id));
+    if (term.references == 0) names_.remove(id);
+}
+
+void Dictionary::release(TermId id) {
+    Term& term = terms_.edit(id);
+    if (--term.references == 0 && term.documents == 0) names_.remove(id);
+}
+
+}  // namespace keel::search

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/index/document.h"
+
+#include "datatypes/json/document.h"
+#include "datatypes/json/printer.h"
+#include "protocol/base/number.h"
+
+namespace keel::search {
+
+FieldPath::FieldPath(Bytes text, bool is_json) : text_(std::make_shared<const std::string>(text)) {
+    if (!is_json) return;
+    Result<json::Path> path = json::Path::parse(*text_, json::Limits::client);
+    if (path && !path->is_projection()) json_ = std::move(*path);
+}
+
+bool Document::check_live(UnixMs expiry) const {
+    if (expiry != kNoDeadline && expiry <= now_) {
+        valid_from_ = std::max(valid_from_, expiry);
+        return false;
+    }
+    valid_until_ = earlier_expiry(valid_until_, expiry);
+    return true;
+}
+
+Status Document::select(const FieldPath& path, json::Matches& matches) const {
+    return path.json() ? path.json()->select(json::root_of(value_.payload), matches) : Status{};
+}
+
+std::optional<Bytes> Document::text(const FieldPath& path, std::string& scratch) const {
+    if (!is_json()) {
+        const hash::HashView view{value_};
+        const hash::Spot spot = view.locate(path.text());
+        if (!spot.there() || !check_live(view.deadline(spot))) return std::nullopt;
+        const hash::Item item = view.value(spot);
+        hash::ItemText digits;
+        return item.is_integer ? Bytes{scratch.assign(item.as_text(digits))} : item.text;
+    }
+    json::Matches matches{json::Matches::Locations::omitted};
+    if (!select(path, matches) || matches.empty()) return std::nullopt;
+    const json::Node node = matches[0].node;
+    switch (node.kind()) {
+        case json::Kind::null: return std::nullopt;
+        case json::Kind::string: return node.string();
+        case json::Kind::boolean: return node.boolean() ? "1" : "0";
+        case json::Kind::number: return scratch = double_text(node.number());
+        default: return scratch = json::to_text(node);
+    }
+}
+
+std::optional<Bytes> Document::all_as_text(const FieldPath& path, std::string& scratch) const {
+    if (!is_json()) return text(path, scratch);
+    json::Matches matches{json::Matches::Locations::omitted};
+    if (!select(path, matches) || matches.empty()) return std::nullopt;
+    json::Printer printer{{}, kMaxQueryBytes};  // a longer text makes its query fail
+    printer.open(json::Kind::array);
+    for (std::size_t i = 0; i < matches.size() && !printer.overflowed(); ++i) {
+        printer.element();
+        printer.value(matches[i].node);
+    }
+    printer.close(json::Kind::array);
+    return scratch = printer.text();
+}
+
+void Document::each_field(absl::FunctionRef<void(Bytes, Bytes)> visit) const {
+    hash::ItemText name_digits;
+    hash::ItemText value_digits;
+    hash::HashView{value_}.each([&](const hash::Item& name, const hash::Item& value, UnixMs expiry) {
+        if (check_live(expiry)) visit(name.as_text(name_digits), value.as_text(value_digits));
+    });
+}
+
+bool Document::exists() const {
+    const hash::HashView view{value_};
+    bool is_found = is_json() || check_live(view.earliest());
+    if (is_found) return true;
+    if (view.form() != hash::Form::table) {
+        each_field([&is_found](Bytes, Bytes) { is_found = true; });
+        return is_found;
+    }
+    std::uint64_t cursor = 0;
+    do {
+        cursor = view.table().fields().scan(
+            cursor, [&](const hash::Field* field) { is_found = is_found || check_live(field->deadline()); });
+    } while (cursor != 0 && !is_found);
+    return is_found;
+}
+
+}  // namespace keel::search

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Document: reads the fields of a hash or a JSON value. Expired fields are absent.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "datatypes/hash/hash.h"
+#include "datatypes/json/path/path.h"
+
+namespace keel::search {
+
+// For the reply and the temporary memory of a query.
+inline constexpr std::size_t kMaxQueryBytes = std::size_t{256} << 20;
+
+// The name of a hash field, or a compiled JSON path. An invalid path selects nothing.
+class FieldPath {
+  public:
+    FieldPath(Bytes text, bool is_json);
+
+    [[nodiscard]] Bytes text() const { return *text_; }
+    [[nodiscard]] const std::optional<json::Path>& json() const { return json_; }
+
+  private:
+    std::shared_ptr<const std::string> text_;  // `json_` points into it
+    std::optional<json::Path> json_;
+};
+
+// Valid until the value changes.
+class Document {
+  public:
+    Document(const ValueRef& value, UnixMs now) : value_(value), now_(now) {}
+
+    [[nodiscard]] bool is_json() const { return value_.type == Type::json; }
+
+    // The value of a hash field, or the first match as RETURN shows it. The result may be a view of `scratch`.
+    [[nodiscard]] std::optional<Bytes> text(const FieldPath& path, std::string& scratch) const;
+    // The same, but all matches as a JSON array, as in dialect 3.
+    [[nodiscard]] std::optional<Bytes> all_as_text(const FieldPath& path, std::string& scratch) const;
+
+    // ---- JSON
+
+    Status select(const FieldPath& path, json::Matches& matches) const;
+
+    // ---- Hashes
+
+    void each_field(absl::FunctionRef<void(Bytes name, Bytes value)> visit) const;
+    // False if all fields have expired.
+    [[nodiscard]] bool exists() const;
+    // When a result of text() or exists() so far may change because a field expires; kNoDeadline if never.
+    [[nodiscard]] UnixMs valid_until() const { return valid_until_; }
+    // The latest expiry time of the fields that they have left out.
+    [[nodiscard]] UnixMs valid_from() const { return valid_from_; }
+
+  private:
+    [[nodiscard]] bool check_live(UnixMs expiry) const;
+
+    ValueRef value_;
+    UnixMs now_;
+    mutable UnixMs valid_from_ = 0;
+    mutable UnixMs valid_until_ = kNoDeadline;
+};
+
+[[nodiscard]] inline UnixMs earlier_expiry(UnixMs a, UnixMs b) {
+    return a == kNoDeadline || b == kNoDeadline ? std::max(a, b) : std::min(a, b);
+}
+
+}  // namespace keel::search

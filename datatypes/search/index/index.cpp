@@ -1,0 +1,292 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/index/index.h"
+
+#include "datatypes/cold/store.h"
+#include "datatypes/search/index/reader.h"
+#include "datatypes/search/text/tokenizer.h"
+
+namespace keel::search {
+
+namespace {
+
+// In the unit of Contents::compare(): some hundred microseconds.
+constexpr std::size_t kMaxInlineWork = 12 * 1024;
+// If queries have waited for so many steps, writes are no longer deferred. Otherwise they could starve the queries.
+constexpr std::size_t kMaxAwaitedSteps = 20'000;
+// Beyond it, each write also does a step of the backlog.
+constexpr std::size_t kLongBacklog = 1024;
+constexpr std::size_t kMaxIndexLoads = 32;
+
+std::vector<std::string> disjoint_prefixes(std::vector<std::string> all) {
+    std::ranges::sort(all);
+    std::vector<std::string> kept;
+    for (std::string& prefix : all) {
+        if (kept.empty() || !prefix.starts_with(kept.back())) kept.push_back(std::move(prefix));
+    }
+    return kept;
+}
+
+}  // namespace
+
+Index::Index(Keyspace& keyspace, const Database& db, LazyFree& lazy_free, Definition definition)
+    : last_used_ms(keyspace.now()),
+      keyspace_(keyspace),
+      db_(db),
+      lazy_free_(lazy_free),
+      schema_(std::make_shared<const Schema>(std::move(definition))),
+      prefixes_(disjoint_prefixes(schema_->definition().prefixes)),
+      contents_(std::make_unique<Contents>(schema_, synonyms_, lazy_free)) {}
+
+// ---- State
+
+bool Index::covers(const Entry& entry) const {
+    if (entry.logical_type() != (definition().is_json ? Type::json : Type::hash)) return false;
+    const auto after = std::upper_bound(prefixes_.begin(), prefixes_.end(), entry.key());
+    return after != prefixes_.begin() && entry.key().starts_with(after[-1]);
+}
+
+const Entry* Index::find_entry(Bytes key) const {
+    const Entry* const entry = db_.table().find(key, hash_key(key));
+    return entry != nullptr && covers(*entry) ? entry : nullptr;
+}
+
+double Index::scanned_share() const {
+    return is_scanning() ? std::min(0.99, static_cast<double>(scanned_keys_) / static_cast<double>(db_.size() + 1)) : 1;
+}
+
+std::size_t Index::pending_vectors() const {
+    std::size_t count = 0;
+    for (const FieldId id : contents_->vector_fields()) count += contents_->field(id).vectors->pending_count();
+    return count;
+}
+
+std::size_t Index::garbage_bytes() const {
+    constexpr std::size_t kBacklogBytesPerKey = 64;
+    const std::size_t removals = std::min({deferred_removals_, pending_keys(), contents_->size()});
+    std::size_t bytes = backlog_.size() * kBacklogBytesPerKey;
+    if (removals != 0) bytes += contents_->memory() / contents_->size() * removals;
+    for (const FieldId id : contents_->vector_fields()) bytes += contents_->field(id).vectors->garbage_bytes();
+    return bytes;
+}
+
+bool Index::can_shrink() const { return contents_->keys().end() > kPageIds && contents_->keys().size() == 0; }
+
+bool Index::has_work() const {
+    return is_scanning() || pending_keys() != 0 || can_shrink() ||
+           std::ranges::any_of(contents_->vector_fields(), [this](FieldId id) {
+               const VectorIndex& vectors = *contents_->field(id).vectors;
+               return vectors.pending_count() + vectors.dead_count() != 0 || !vectors.can_traverse() ||
+                      vectors.needs_float_codes();
+           });
+}
+
+bool Index::is_current() const {
+    return !is_scanning() && pending_keys() == 0 && unreadable_.empty() && !contents_->has_expired(keyspace_.now()) &&
+           keyspace_.now() >= expired_until_;
+}
+
+// ---- The definition
+
+void Index::start_scan() {
+    scan_cursor_ = db_.size() == 0 ? std::nullopt : std::optional<std::uint64_t>{0};
+    scanned_keys_ = 0;
+}
+
+void Index::interrupt_readers() {
+    for (Reader* const reader : readers_) reader->interrupt();
+}
+
+void Index::finish_job() {
+    if (job_ != nullptr) std::exchange(job_, nullptr)->steps.finish();
+}
+
+void Index::extend(Definition definition, bool scans) {
+    interrupt_readers();
+    finish_job();
+    const std::size_t text_fields = schema_->text_fields().size();
+    schema_ = std::make_shared<const Schema>(std::move(definition));
+    contents_->extend(schema_);
+    if (scans || (text_fields != 0 && schema_->text_fields().size() != text_fields)) start_scan();
+}
+
+void Index::add_synonyms(Bytes group, std::span<const Bytes> words, bool scans) {
+    interrupt_readers();
+    std::string scratch;
+    for (const Bytes word : words) {
+        std::vector<std::string>& groups = synonyms_[std::string{fold_case(word, scratch)}];
+        if (std::ranges::find(groups, group) == groups.end()) groups.emplace_back(group);
+    }
+    contents_->invalidate_text();
+    if (scans) start_scan();
+}
+
+void Index::drop() {
+    is_dropped_ = true;
+    loading_.clear();
+    job_.reset();
+}
+
+// ---- Changes of keys
+
+void Index::before_change(const Entry& entry) {
+    if (readers_.empty() || !covers(entry)) return;
+    if (const std::optional<DocId> doc = contents_->keys().find(entry.key())) {
+        for (Reader* const reader : readers_) reader->before_change(*doc, &entry);
+    }
+}
+
+void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
+    if (entry != nullptr && !covers(*entry)) entry = nullptr;
+    if (entry == nullptr && !contents_->keys().find(key)) {
+        backlog_.erase(key);
+        return;
+    }
+    if (entry != nullptr) last_used_ms = keyspace_.now();
+    if (awaited_steps_ > kMaxAwaitedSteps) urgency = Urgency::now;
+    if (is_frozen() || urgency == Urgency::later || (urgency != Urgency::now && entry != nullptr && entry->is_cold())) {
+        defer(key);
+        if (entry == nullptr) ++deferred_removals_;
+        return;
+    }
+    apply(key, entry, urgency);
+    if (backlog_.size() > kLongBacklog && job_ == nullptr && loading_.empty()) apply_from_backlog();
+}
+
+// Sets record_ from the value of a key that has not expired.
+void Index::extract(const Entry& entry, const ValueRef& value) {
+    const Document document{value, keyspace_.now()};
+    if (const Status valid = schema_->extract(entry.key(), document, record_); !valid) {
+        failures_ = {failures_.count + 1, std::string{entry.key()}, std::string{valid.error().text()}};
+        record_.clear(definition().fields.size());
+    }
+    record_.valid_until = earlier_expiry(document.valid_until(), record_.is_live ? entry.deadline() : kNoDeadline);
+    expired_until_ = std::max(expired_until_, document.valid_from());
+}
+
+void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
+    if (urgency == Urgency::now && job_ != nullptr && contents_->keys().name(job_->doc) == key) finish_job();
+    DocId doc = contents_->keys().find(key).value_or(kNoDoc);
+    if (job_ != nullptr && job_->doc == doc) return defer(key);
+    const bool is_live = entry != nullptr && !entry->due(keyspace_.now());
+    const Result<cold::LoadedValue> value =
+        is_live ? cold::value_of(keyspace_, *entry) : cold::LoadedValue::view_of({});
+    if (!value) {
+        unreadable_.emplace(key);
+        read_status_ = value.error();
+        return;
+    }
+    record_.clear(definition().fields.size());
+    if (is_live) extract(*entry, value->get());
+    if (!is_live && entry != nullptr) expired_until_ = std::max(expired_until_, entry->deadline());
+    if (doc == kNoDoc && !record_.is_live && record_.valid_until == kNoDeadline) return;
+
+    const bool is_sliced = contents_->compare(doc, record_) > kMaxInlineWork && urgency != Urgency::now;
+    if (is_sliced && job_ != nullptr) return defer(key);
+    if (doc == kNoDoc) {
+        doc = contents_->add_key(key);
+    } else {
+        for (Reader* const reader : readers_) reader->before_apply(doc, entry, record_.is_live);
+    }
+    if (!is_sliced) return contents_->apply(doc, record_).finish();
+    job_ = std::make_unique<Job>(Job{doc, std::exchange(record_, {})});
+    for (FieldValues& values : job_->record.fields) values.detach();
+    job_->steps = contents_->apply(doc, job_->record);
+}
+
+// ---- Catching up
+
+void Index::apply_from_backlog() {
+    std::string key = std::move(backlog_.extract(backlog_.begin()).value());
+    const Entry* const entry = find_entry(key);
+    if (std::shared_ptr<const KeyLoad> load = start_load(keyspace_, entry))
+        loading_.push_back({std::move(key), std::move(load)});
+    else
+        apply(key, entry, Urgency::now_if_small);
+}
+
+void Index::scan_some() {
+    constexpr int kMaxBuckets = 16;
+    for (int i = 0; i < kMaxBuckets && is_scanning() && backlog_.empty(); ++i) {
+        scan_cursor_ = db_.scan(KeyScope::stored, *scan_cursor_, [this](const Entry& entry) {
+            ++scanned_keys_;
+            if (covers(entry)) defer(entry.key());
+        });
+        if (scan_cursor_ == 0U) scan_cursor_.reset();
+    }
+}
+
+Progress Index::advance(bool may_scan, bool blocks) {
+    if (!is_scanning() && pending_keys() == 0) return Progress::idle;
+    if (is_frozen()) return Progress::waiting;
+    const bool may_load = loading_.size() < kMaxIndexLoads && (loading_.empty() || has_room_to_load(keyspace_));
+    if (job_ != nullptr) {
+        if (!job_->steps.step()) job_.reset();
+    } else if (!loading_.empty() && (blocks || loading_.front().load->is_done)) {
+        apply(loading_.front().key, find_entry(loading_.front().key), Urgency::now_if_small);
+        loading_.pop_front();
+    } else if (may_load && !backlog_.empty()) {
+        apply_from_backlog();
+    } else if (may_load && may_scan && is_scanning()) {
+        scan_some();
+    } else {
+        return Progress::waiting;
+    }
+    if (pending_keys() == 0) awaited_steps_ = deferred_removals_ = 0;
+    return Progress::working;
+}
+
+Result<Progress> Index::catch_up(bool may_scan, bool blocks) {
+    if (blocks) interrupt_readers();
+    if (is_frozen()) return Progress::waiting;
+    if (keyspace_.now() < expired_until_) {  // the clock was set back, so expired keys may be live again
+        expired_until_ = 0;
+        start_scan();
+    }
+    if (pending_keys() == 0 && !unreadable_.empty()) {
+        const std::string key = std::move(unreadable_.extract(unreadable_.begin()).value());
+        apply(key, find_entry(key), Urgency::now_if_small);
+        if (unreadable_.contains(key)) return read_status_.error();
+    }
+    if (backlog_.empty() && contents_->has_expired(keyspace_.now()))
+        defer(contents_->keys().name(contents_->take_expired()));
+    if (pending_keys() != 0) ++awaited_steps_;
+    return advance(may_scan, blocks);
+}
+
+// ---- Background work
+
+bool Index::maintain_vectors() {
+    const bool may_renumber = !is_frozen() && link_hold_.use_count() == 1;
+    return std::ranges::any_of(contents_->vector_fields(), [&](FieldId id) {
+        VectorIndex& vectors = *contents_->field(id).vectors;
+        if (!vectors.needs_float_codes()) return (may_renumber && vectors.remove_dead()) || vectors.link_step();
+        interrupt_readers();
+        finish_job();
+        contents_->use_float_codes(id);
+        start_scan();
+        return true;
+    });
+}
+
+Progress Index::step(bool may_scan) {
+    if (can_shrink() && readers_.empty())
+        retire(lazy_free_, std::exchange(contents_, std::make_unique<Contents>(schema_, synonyms_, lazy_free_)));
+    if (advance(may_scan, false) == Progress::working || maintain_vectors()) return Progress::working;
+    return has_work() ? Progress::waiting : Progress::idle;
+}
+
+// ---- Snapshots
+
+std::string Index::save_links(FieldId field, LinkCursor& cursor) const {
+    const VectorIndex* const vectors = contents_->field(field).vectors.get();
+    return vectors == nullptr ? std::string{} : vectors->save_links(cursor);
+}
+
+void Index::load_links(FieldId field, Bytes chunk) {
+    if (field >= definition().fields.size() || !contents_->field(field).vectors || contents_->keys().end() != 0) return;
+    if (contents_->field(field).vectors->can_traverse() && SavedLinks::has_float_codes(chunk))
+        contents_->use_float_codes(field);
+    contents_->field(field).vectors->load_links(chunk);
+}
+
+}  // namespace keel::search

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Index: keeps the Contents of one definition equal to the keys of its database.
+//
+//     a key changes ─┬─ applied at once
+//                    `─ backlog ── catch_up() ─┬─ applied, a large document in steps
+//     scan, expiry ────────^                   `─ loading from the tier ─> applied
+//
+// Invariants:
+//   1. While is_current(), the contents equal a scan of the live keys. Only then may a Reader begin.
+//   2. While a reader keeps the index frozen, its contents do not change, except that vectors are linked.
+//   3. A write never waits for a reader.
+//   4. Readers are notified before a key or its document changes.
+#pragma once
+
+#include <absl/container/btree_set.h>
+
+#include <deque>
+
+#include "datatypes/keyspace/key_load.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "datatypes/search/index/contents.h"
+
+namespace keel::search {
+
+class Reader;
+
+// What a step has achieved. `waiting`: there is work, but it depends on the disk, on memory or on a query.
+enum class Progress : std::uint8_t { idle, waiting, working };
+
+// When a change is applied, unless the index is frozen.
+enum class Urgency : std::uint8_t { later, now_if_small, now };
+
+class Index {
+  public:
+    struct Failures {
+        std::uint64_t count = 0;
+        std::string last_key;
+        std::string last_error;
+    };
+
+    Index(Keyspace& keyspace, const Database& db, LazyFree& lazy_free, Definition definition);
+    ~Index() { retire(lazy_free_, std::move(contents_)); }
+    Index(const Index&) = delete;
+    Index& operator=(const Index&) = delete;
+
+    [[nodiscard]] const Database& db() const { return db_; }
+    [[nodiscard]] const std::shared_ptr<const Schema>& schema() const { return schema_; }
+    [[nodiscard]] const Definition& definition() const { return schema_->definition(); }
+    [[nodiscard]] const Synonyms& synonyms() const { return synonyms_; }
+    [[nodiscard]] const Contents& contents() const { return *contents_; }
+    [[nodiscard]] const Failures& failures() const { return failures_; }
+    // Its prefixes without those that begin with another one.
+    [[nodiscard]] const std::vector<std::string>& prefixes() const { return prefixes_; }
+    [[nodiscard]] bool covers(const Entry& entry) const;
+
+    [[nodiscard]] bool is_dropped() const { return is_dropped_; }
+    [[nodiscard]] bool is_scanning() const { return scan_cursor_.has_value(); }
+    [[nodiscard]] double scanned_share() const;
+    [[nodiscard]] std::size_t pending_keys() const { return backlog_.size() + loading_.size() + (job_ ? 1 : 0); }
+    [[nodiscard]] std::size_t pending_vectors() const;
+    // An estimate of what step() will free.
+    [[nodiscard]] std::size_t garbage_bytes() const;
+    [[nodiscard]] bool has_work() const;
+    [[nodiscard]] bool is_current() const;
+
+    // ---- Changes. Catalog::schedule() must follow.
+
+    void start_scan();
+    void extend(Definition definition, bool scans);
+    void add_synonyms(Bytes group, std::span<const Bytes> words, bool scans);
+    void drop();
+    void before_change(const Entry& entry);
+    void after_change(Bytes key, const Entry* entry, Urgency urgency);
+    // Background work. Without `may_scan`, a scan pauses.
+    Progress step(bool may_scan);
+
+    // ---- For a query that waits for is_current()
+
+    // One step. It fails if a value cannot be read from the tier. With `blocks`, it waits for the disk, and makes the
+    // frozen readers start again.
+    Result<Progress> catch_up(bool may_scan, bool blocks);
+
+    // ---- Snapshots
+
+    // While a result is held, the background task does not renumber the nodes of graphs.
+    [[nodiscard]] std::shared_ptr<const void> hold_links() const { return link_hold_; }
+    // The next chunk. Empty at the end, and for a field without a graph.
+    [[nodiscard]] std::string save_links(FieldId field, LinkCursor& cursor) const;
+    // Before the keys are loaded. Invalid arguments are ignored.
+    void load_links(FieldId field, Bytes chunk);
+
+    UnixMs last_used_ms;  // by a query or a write
+    std::uint64_t uses = 0;
+
+  private:
+    friend class Reader;
+
+    struct Job {
+        DocId doc;
+        Record record;
+        Steps steps{};
+    };
+    struct Load {
+        std::string key;
+        std::shared_ptr<const KeyLoad> load;
+    };
+
+    [[nodiscard]] bool is_frozen() const { return frozen_readers_ != 0; }
+    [[nodiscard]] bool can_shrink() const;
+    [[nodiscard]] const Entry* find_entry(Bytes key) const;
+    void interrupt_readers();
+    void finish_job();
+    void defer(Bytes key) { backlog_.emplace(key); }
+    void extract(const Entry& entry, const ValueRef& value);
+    void apply(Bytes key, const Entry* entry, Urgency urgency);
+    void apply_from_backlog();
+    void scan_some();
+    Progress advance(bool may_scan, bool blocks);
+    bool maintain_vectors();
+
+    Keyspace& keyspace_;
+    const Database& db_;
+    LazyFree& lazy_free_;
+    std::shared_ptr<const Schema> schema_;
+    std::vector<std::string> prefixes_;
+    Synonyms synonyms_;
+    std::unique_ptr<Contents> contents_;
+    Record record_;  // reused
+
+    absl::btree_set<std::string, std::less<>> backlog_;
+    std::deque<Load> loading_;
+    absl::btree_set<std::string> unreadable_;
+    Status read_status_;
+    std::unique_ptr<Job> job_;
+    std::optional<std::uint64_t> scan_cursor_;
+    std::size_t scanned_keys_ = 0;
+    std::size_t deferred_removals_ = 0;
+    std::size_t awaited_steps_ = 0;  // since the index was last current
+    UnixMs expired_until_ = 0;       // stored keys or fields were left out as of this time
+
+    std::vector<Reader*> readers_;
+    std::size_t frozen_readers_ = 0;
+    std::shared_ptr<const void> link_hold_ = std::make_shared<char>();
+    Failures failures_;
+    bool is_dropped_ = false;
+};
+
+}  // namespace keel::search

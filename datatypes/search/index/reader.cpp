@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/index/reader.h"
+
+namespace keel::search {
+
+std::shared_ptr<const KeyLoad> start_load(const Keyspace& keyspace, const Entry* entry) {
+    if (entry == nullptr || !entry->is_cold() || !cold::View{entry->payload()}.needs_prefetch()) return nullptr;
+    return keyspace.cold_store->prefetch(cold::View{entry->payload()}, entry->key());
+}
+
+bool has_room_to_load(const Keyspace& keyspace) {
+    constexpr std::uint64_t kMaxBytes = std::uint64_t{1} << 20;
+    return keyspace.cold_store->prefetched_bytes() < kMaxBytes;
+}
+
+Error no_such_index(Bytes name) { return Error{std::string{name}.append(": no such index")}; }
+
+Reader::Reader(std::shared_ptr<Index> index, bool keeps_copies)
+    : index_(std::move(index)),
+      schema_(index_->schema()),
+      now_(index_->keyspace_.now()),
+      end_(contents().keys().end()),
+      keeps_copies_(keeps_copies) {
+    KEEL_CHECK(index_->is_current());
+    index_->readers_.push_back(this);
+    ++index_->frozen_readers_;
+}
+
+Reader::~Reader() {
+    unfreeze();
+    drop_copies();
+    std::erase(index_->readers_, this);
+}
+
+Status Reader::status() const { return index_->is_dropped() ? no_such_index(schema_->definition().name) : status_; }
+
+void Reader::unfreeze() {
+    if (std::exchange(is_frozen_, false)) --index_->frozen_readers_;
+}
+
+void Reader::interrupt() {
+    if (is_frozen_) status_ = kMustRestart;
+    unfreeze();
+}
+
+void Reader::follow_changes() {
+    unfreeze();
+    drop_copies();
+    loads_.clear();
+    opened_.reset();
+    follows_changes_ = true;
+    for (DocId page = 0; page < changed_.end(); page += kPageIds) applied_.edit_page(page).add(changed_.page_of(page));
+    changed_ = {};
+}
+
+void Reader::drop_copies() {
+    if (copies_.empty()) return;
+    index_->keyspace_.views.retained_bytes -= copied_bytes_;
+    const auto garbage = std::make_shared<decltype(copies_)>(std::exchange(copies_, {}));
+    index_->lazy_free_.submit(
+        0, [garbage] { garbage->clear(); }, std::exchange(copied_bytes_, 0));
+}
+
+void Reader::before_change(DocId doc, const Entry* entry) {
+    if (doc >= end_ || !status_ || changed_.has(doc)) return;
+    (follows_changes_ ? applied_ : changed_).set(doc, true);
+    if (follows_changes_ || !keeps_copies_ || entry == nullptr) return;
+    const Result<cold::LoadedValue> value = cold::value_of(index_->keyspace_, *entry);
+    if (!value) {
+        status_ = value.error();
+        return;
+    }
+    const std::size_t bytes = estimated_bytes(value->get());
+    if (!charge(bytes)) return;
+    copy_of(doc).value =
+        std::make_unique<cold::LoadedValue>(cold::LoadedValue::owning(type_ops(value->get().type).clone(value->get())));
+}
+
+void Reader::before_apply(DocId doc, const Entry* entry, bool stays_live) {
+    if (doc >= end_ || !status_) return;
+    before_change(doc, entry);
+    applied_.set(doc, true);
+    if (stays_live) return;
+    removed_.set(doc, true);
+    if (!follows_changes_) copy_of(doc);
+}
+
+Reader::Copy& Reader::copy_of(DocId doc) {
+    const auto [at, is_new] = copies_.try_emplace(doc);
+    if (is_new)
+        charge(at->second.key.assign(contents().keys().name(doc)).size() + sizeof(Copy) + sizeof(cold::LoadedValue));
+    return at->second;
+}
+
+// Copies do not count for maxmemory, or an eviction would free nothing.
+bool Reader::charge(std::size_t bytes) {
+    if (copied_bytes_ + bytes > kMaxQueryBytes) {
+        status_ = kQueryTooLarge;
+        return false;
+    }
+    copied_bytes_ += bytes;
+    index_->keyspace_.views.retained_bytes += bytes;
+    return true;
+}
+
+bool Reader::exists(DocId doc) const {
+    if (!follows_changes_) return true;
+    if (removed_.has(doc)) return false;
+    const UnixMs now = index_->keyspace_.now();
+    const Entry* const entry = index_->find_entry(key(doc));
+    return entry != nullptr && !entry->due(now) && (entry->is_cold() || Document{entry->value(), now}.exists());
+}
+
+Bytes Reader::key(DocId doc) const {
+    return removed_.has(doc) ? copies_.find(doc)->second.key : contents().keys().name(doc);
+}
+
+bool Reader::prefetch(DocId doc) {
+    constexpr std::size_t kMaxLoads = 256;
+    if (!has_tier() || changed_.has(doc) || removed_.has(doc)) return true;
+    if (const auto found = loads_.find(doc); found != loads_.end()) return found->second->is_done;
+    if (loads_.size() >= kMaxLoads || (!loads_.empty() && !has_room_to_load(index_->keyspace_))) return true;
+    std::shared_ptr<const KeyLoad> load = start_load(index_->keyspace_, index_->find_entry(key(doc)));
+    return load == nullptr || loads_.emplace(doc, std::move(load)).first->second->is_done;
+}
+
+Result<Document> Reader::open(DocId doc) {
+    const auto load = loads_.extract(doc);
+    if (changed_.has(doc)) {
+        const auto copy = copies_.find(doc);
+        if (copy == copies_.end() || copy->second.value == nullptr) return kMustRestart;
+        return Document{copy->second.value->get(), now_};
+    }
+    const Entry* const entry = index_->find_entry(key(doc));
+    KEEL_CHECK(entry != nullptr);  // invariant 4 of Index
+    KEEL_TRY(cold::LoadedValue value, cold::value_of(index_->keyspace_, *entry));
+    return Document{opened_.emplace(std::move(value)).get(), follows_changes_ ? index_->keyspace_.now() : now_};
+}
+
+}  // namespace keel::search

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Reader: one query's view of an index and of its keys, as of the moment at which it began.
+//
+//     frozen ── unfreeze() ──> reads single documents ── follow_changes() ──> a cursor: reads current values
+//
+// A frozen reader may use all of the Contents, but makes later queries wait if there was a write in between. After
+// unfreeze(), it may use only the columns of documents for which has_columns() holds.
+//
+// Keys change at any time. A reader without `keeps_copies` fails with kMustRestart if it needs the value of such a key.
+#pragma once
+
+#include <absl/container/btree_map.h>
+
+#include "datatypes/cold/store.h"
+#include "datatypes/search/index/index.h"
+
+namespace keel::search {
+
+inline constexpr ErrorText kMustRestart{"TRYAGAIN The index changed during the query"};
+inline constexpr ErrorText kQueryTooLarge{"ERR The query needs more than 256 MB. Use a smaller LIMIT, or a cursor"};
+
+// Null if the value can be read without waiting. `entry` may be null.
+[[nodiscard]] std::shared_ptr<const KeyLoad> start_load(const Keyspace& keyspace, const Entry* entry);
+[[nodiscard]] bool has_room_to_load(const Keyspace& keyspace);
+
+class Reader {
+  public:
+    // Requires index->is_current().
+    Reader(std::shared_ptr<Index> index, bool keeps_copies);
+    ~Reader();
+    Reader(const Reader&) = delete;
+    Reader& operator=(const Reader&) = delete;
+
+    [[nodiscard]] const Index& index() const { return *index_; }
+    [[nodiscard]] const Schema& schema() const { return *schema_; }
+    [[nodiscard]] const Contents& contents() const { return index_->contents(); }
+    // Check it before each step. After an error, nothing else may be used.
+    [[nodiscard]] Status status() const;
+
+    [[nodiscard]] bool is_frozen() const { return is_frozen_; }
+    void unfreeze();
+    void follow_changes();
+
+    // The results of the following are valid until the step ends.
+
+    [[nodiscard]] bool has_columns(DocId doc) const { return !applied_.has(doc); }
+    // Only after follow_changes() can it be false. Such a document must be skipped.
+    [[nodiscard]] bool exists(DocId doc) const;
+    [[nodiscard]] Bytes key(DocId doc) const;
+    [[nodiscard]] bool has_tier() const { return index_->keyspace_.cold_store != nullptr; }
+    // Starts to load a cold value, unless too many are loading. Returns false while open() should wait for it.
+    bool prefetch(DocId doc);
+    // The result also ends with the next call.
+    Result<Document> open(DocId doc);
+
+  private:
+    friend class Index;
+
+    struct Copy {
+        std::string key;
+        std::unique_ptr<cold::LoadedValue> value{};
+    };
+
+    void interrupt();
+    void before_change(DocId doc, const Entry* entry);
+    void before_apply(DocId doc, const Entry* entry, bool stays_live);
+    Copy& copy_of(DocId doc);
+    bool charge(std::size_t bytes);
+    void drop_copies();
+
+    std::shared_ptr<Index> index_;
+    std::shared_ptr<const Schema> schema_;
+    UnixMs now_;
+    DocId end_;  // later documents are new
+    Status status_;
+    DocSet changed_;  // keys
+    DocSet applied_;  // documents
+    DocSet removed_;
+    absl::btree_map<DocId, Copy> copies_;
+    std::size_t copied_bytes_ = 0;
+    absl::btree_map<DocId, std::shared_ptr<const KeyLoad>> loads_;
+    std::optional<cold::LoadedValue> opened_;
+    bool keeps_copies_;
+    bool is_frozen_ = true;
+    bool follows_changes_ = false;
+};
+
+[[nodiscard]] Error no_such_index(Bytes name);
+
+}  // namespace keel::search

@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/index/text_index.h"
+
+#include "datatypes/search/text/tokenizer.h"
+
+namespace keel::search {
+
+// Posts the words of one document.
+class TextIndex::Writer {
+  public:
+    Writer(TextIndex& index, DocId doc, Language language)
+        : index_(index),
+          definition_(index.schema_->definition()),
+          bits_(index.schema_->text_field_bits()),
+          doc_(doc),
+          language_(language) {}
+
+    void begin_value(std::uint32_t text_field, Bytes text) {
+        if (field_ != nullptr && text_field == text_field_) position_ += kTextValueGap - 1;
+        text_field_ = text_field;
+        field_ = &field_of(text_field);
+        if (text.empty() && field_->indexes_empty) post(index_.derived_, index_.derived_.intern(""));
+    }
+
+    void add(Bytes word) {
+        if (definition_.stop_words.contains(word)) return;
+        const TermId id = index_.words_.intern(word);
+        if (!post(index_.words_, id)) repeated_.insert(id);
+        if (field_->is_stemmed && word.size() >= kMinStemmedBytes) {
+            if (const TermId stem = find_stem(id, word); stem != kOwnStem) post(index_.derived_, stem);
+        }
+        if (const auto found = index_.synonyms_.find(word); found != index_.synonyms_.end()) {
+            for (const std::string& group : found->second)
+                post(index_.derived_, index_.derived_.intern(synonym_term(group)));
+        }
+        ++position_;
+        length_ += field_->weight;
+        max_frequency_ = std::max(max_frequency_, field_->weight);
+    }
+
+    Steps finish() {
+        StepMeter meter;
+        for (const TermId id : repeated_) {
+            Postings::Cursor cursor{index_.words_[id].postings};
+            cursor.seek(doc_);
+            double frequency = 0;
+            std::size_t count = 0;
+            cursor.read_until(doc_ + 1, [&](Occurrence one) {
+                frequency += field_of(one.place & ((1U << bits_) - 1)).weight;
+                ++count;
+            });
+            max_frequency_ = std::max(max_frequency_, frequency);
+            if (meter.add(count)) co_await kEndOfStep;
+        }
+        constexpr double kMaxLength = 1e12;  // keeps the total precise, whatever the weights are
+        const Norms norms{static_cast<float>(std::min(length_, kMaxLength)), static_cast<float>(max_frequency_)};
+        index_.norms_.edit(doc_) = norms;
+        index_.total_length_ += norms.length;
+        index_.term_lists_.edit(doc_) = SmallBytes{terms_};
+        index_.list_bytes_ += index_.term_lists_[doc_].allocated_bytes();
+    }
+
+  private:
+    [[nodiscard]] const Field& field_of(std::uint32_t text_field) const {
+        return definition_.fields[index_.schema_->text_fields()[text_field]];
+    }
+
+    TermId intern_stem(Bytes word) {
+        const Bytes stem = stem_of(word, language_);
+        return stem == word ? kOwnStem : index_.derived_.intern(stem_term(stem));
+    }
+    TermId find_stem(TermId id, Bytes word) {
+        if (language_ != definition_.language) return intern_stem(word);
+        TermId& stem = index_.stems_.edit(id).id;
+        if (stem != kUnknownStem) return stem;
+        stem = intern_stem(word);
+        if (stem != kOwnStem) index_.derived_.retain(stem);
+        return stem;
+    }
+
+    bool post(Dictionary& dictionary, TermId id) {
+        if (!dictionary.post(id, {doc_, position_ << bits_ | text_field_})) return false;
+        std::uint64_t code = 2 * std::uint64_t{id} + (&dictionary == &index_.derived_ ? 1 : 0);
+        for (; code >= 0x80; code >>= 7) terms_ += static_cast<char>(code | 0x80);
+        terms_ += static_cast<char>(code);
+        return true;
+    }
+
+    TextIndex& index_;
+    const Definition& definition_;
+    const unsigned bits_;
+    const DocId doc_;
+    const Language language_;
+    const Field* field_ = nullptr;
+    std::uint32_t text_field_ = 0;
+    std::uint32_t position_ = 0;
+    double length_ = 0;
+    double max_frequency_ = 0;
+    std::string terms_;
+    absl::btree_set<TermId> repeated_;
+};
+
+std::size_t TextIndex::memory() const {
+    return words_.memory() + derived_.memory() + stems_.memory() + term_lists_.memory() + fingerprints_.memory() +
+           norms_.memory() + list_bytes_;
+}
+
+std::size_t TextIndex::stored_bytes(DocId doc) const {
+    return fingerprints_.get(doc) == 0 ? 0 : term_lists_[doc].view().size();
+}
+
+std::uint64_t TextIndex::fingerprint(const Record& record) const {
+    std::uint64_t chain = 0;
+    for (const FieldId field : schema_->text_fields()) {
+        if (const std::uint64_t one = record.fields[field].fingerprint())
+            chain = chain_fingerprints(chain + field, one);
+    }
+    return chain == 0 ? 0 : chain_fingerprints(chain, generation_ << 8 | static_cast<unsigned>(record.language));
+}
+
+Steps TextIndex::remove(DocId doc) {
+    const SmallBytes list = std::move(term_lists_.edit(doc));
+    list_bytes_ -= list.allocated_bytes();
+    total_length_ -= std::exchange(norms_.edit(doc), {}).length;
+    StepMeter meter;
+    std::uint64_t code = 0;
+    unsigned shift = 0;
+    for (const char byte : list.view()) {
+        code |= static_cast<std::uint64_t>(byte & 0x7F) << shift;
+        shift += 7;
+        if ((byte & 0x80) != 0) continue;
+        const auto id = static_cast<TermId>(code / 2);
+        const bool is_word = code % 2 == 0;
+        (is_word ? words_ : derived_).unpost(id, doc);
+        if (is_word && words_[id].documents == 0) {
+            if (const TermId stem = std::exchange(stems_.edit(id), {}).id; stem < kOwnStem) derived_.release(stem);
+        }
+        code = shift = 0;
+        if (meter.add(0)) co_await kEndOfStep;
+    }
+}
+
+Steps TextIndex::replace(DocId doc, const Record& record) {
+    if (std::exchange(fingerprints_.edit(doc), fingerprint(record)) != 0) KEEL_AWAIT(remove(doc));
+    if (fingerprints_[doc] == 0) co_return;
+    Writer writer{*this, doc, record.language};
+    StepMeter meter;
+    for (std::uint32_t i = 0; i < schema_->text_fields().size(); ++i) {
+        for (const Bytes text : record.fields[schema_->text_fields()[i]].texts) {
+            writer.begin_value(i, text);
+            for (Tokenizer tokens{text}; tokens.next();) {
+                writer.add(tokens.word());
+                if (meter.add(tokens.word().size())) co_await kEndOfStep;
+            }
+        }
+    }
+    KEEL_AWAIT(writer.finish());
+}
+
+}  // namespace keel::search
