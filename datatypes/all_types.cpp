@@ -15,6 +15,7 @@
 #include "datatypes/hash/hash.h"
 #include "datatypes/json/type.h"
 #include "datatypes/list/families.h"
+#include "datatypes/search/commands/commands.h"
 #include "datatypes/set/families.h"
 #include "datatypes/set/set.h"
 #include "datatypes/stream/families.h"
@@ -128,6 +129,7 @@ void add_data_commands(Registry& registry) {
     vector_set::add_commands(registry);
     tdigest::add_commands(registry);
     json::add_commands(registry);
+    search::add_commands(registry);
 }
 
 }  // namespace keel

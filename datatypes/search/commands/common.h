@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// What the FT commands share: finding an index, its ACL check, and running a query.
+#pragma once
+
+#include "datatypes/command/context.h"
+#include "datatypes/search/execution/execution.h"
+
+namespace keel::search {
+
+inline constexpr ErrorText kUnknownIndex{"Unknown index name"};
+
+// Fails in a program without search.
+[[nodiscard]] Result<Catalog*> catalog_of(const Context& cx);
+// NOPERM unless the user may use every key that the index could hold.
+Status require_access(const Context& cx, const Definition& definition, Use use = Use::read);
+// By the next argument, with the ACL check. Clients expect another error from queries than from other commands.
+Result<std::shared_ptr<Index>> next_index(Context& cx);
+Result<std::shared_ptr<Index>> next_queried_index(Context& cx);
+// The command has changed a definition, and is propagated.
+Status reply_changed(Context& cx);
+
+// Writes a whole reply. It is called again if the query restarts, and keeps no reference to the Context.
+using QueryAttempt = std::function<Steps(Execution&, Reply&)>;
+// In slices if the client can wait. For `reader`, see Execution.
+Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
+                 QueryAttempt attempt, std::shared_ptr<Reader> reader = nullptr);
+
+extern const std::span<const CommandSpec> kIndexCommands;
+extern const std::span<const CommandSpec> kDropCommands;
+extern const std::span<const CommandSpec> kSearchCommands;
+
+}  // namespace keel::search

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The commands that define and describe indexes, aliases and synonyms.
+//
+// A writable replica can have definitions of its own. Those of its primary replace them.
+#include "conf/settings/cluster.h"
+#include "datatypes/search/commands/common.h"
+#include "datatypes/search/replies/info_reply.h"
+
+namespace keel::search {
+
+namespace {
+
+constexpr ErrorText kIndexExists{"Index already exists"};
+constexpr ErrorText kNoSearchInCluster{"ERR FT.CREATE is not supported in cluster mode"};
+constexpr ErrorText kAliasExists{"Alias already exists"};
+constexpr ErrorText kAliasIsIndex{"Alias conflicts with an existing index name"};
+constexpr ErrorText kUnknownAlias{"Alias does not exist"};
+constexpr ErrorText kUnknownAliasTarget{"Unknown index name (or name is an alias itself)"};
+
+// So that FT.INFO is exact for a small index, also right after a change.
+void catch_up_briefly(Context& cx, Index& index) {
+    constexpr std::int64_t kMaxUs = 500;
+    Catalog& catalog = *cx.keyspace.search;
+    for (const std::int64_t end_us = cx.clock.steady_us() + kMaxUs;
+         !index.is_current() && cx.clock.steady_us() < end_us;) {
+        const bool may_scan = catalog.memory_state() == MemoryState::available;
+        if (index.catch_up(may_scan, false).value_or(Progress::waiting) == Progress::waiting) break;
+    }
+    catalog.schedule(index);
+}
+
+Status ft_create(Context& cx) {
+    if (cx.settings.cluster.enabled && !cx.args.logged()) return kNoSearchInCluster;
+    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
+    KEEL_TRY(DefinitionRequest request, parse_create(cx.args.rest()));
+    KEEL_TRY(require_access(cx, request.definition, request.definition.idle_seconds != 0 ? Use::change : Use::read));
+    if (const std::shared_ptr<Index> existing = catalog->find(cx.db(), request.definition.name)) {
+        if (!cx.args.logged()) return kIndexExists;
+        if (existing->definition().name == request.definition.name) catalog->drop(*existing);
+    }
+    catalog->create(cx.db(), std::move(request.definition), !request.skips_scan);
+    return reply_changed(cx);
+}
+
+Status ft_alter(Context& cx) {
+    KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
+    KEEL_TRY(DefinitionRequest request, parse_alter(index->definition(), cx.args.rest()));
+    index->extend(std::move(request.definition), !request.skips_scan);
+    cx.keyspace.search->schedule(*index);
+    return reply_changed(cx);
+}
+
+Status ft_info(Context& cx) {
+    KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
+    catch_up_briefly(cx, *index);
+    write_info_reply(*index, cx.keyspace.search->memory_state() == MemoryState::exhausted, cx.reply());
+    return {};
+}
+
+Status ft_list(Context& cx) {
+    KEEL_TRY(const Catalog* const catalog, catalog_of(cx));
+    KEEL_TRY(cx.key_access().require_database());
+    cx.reply().set(catalog->indexes(cx.db()).size());
+    for (const auto& [name, index] : catalog->indexes(cx.db())) cx.reply().bulk(name);
+    return {};
+}
+
+Status point_alias(Context& cx, bool replaces) {
+    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
+    const auto alias = cx.args.next<Bytes>();
+    if (!catalog->indexes(cx.db()).contains(cx.args.peek())) return kUnknownAliasTarget;
+    KEEL_TRY(std::shared_ptr<Index> index, next_index(cx));
+    if (const std::shared_ptr<Index> old = catalog->find(cx.db(), alias); old != nullptr && !cx.args.logged()) {
+        if (old->definition().name == alias) return kAliasIsIndex;
+        if (!replaces) return kAliasExists;
+        KEEL_TRY(require_access(cx, old->definition()));
+    }
+    catalog->set_alias(cx.db(), alias, std::move(index));
+    return reply_changed(cx);
+}
+
+Status ft_aliasadd(Context& cx) { return point_alias(cx, false); }
+Status ft_aliasupdate(Context& cx) { return point_alias(cx, true); }
+
+Status ft_aliasdel(Context& cx) {
+    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
+    const Bytes alias = cx.args.peek();
+    if (!catalog->aliases(cx.db()).contains(alias)) return kUnknownAlias;
+    KEEL_TRY(next_index(cx));
+    catalog->set_alias(cx.db(), alias, nullptr);
+    return reply_changed(cx);
+}
+
+Status ft_synupdate(Context& cx) {
+    KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
+    const auto group = cx.args.next<Bytes>();
+    const bool skips_scan = cx.args.accept("SKIPINITIALSCAN");
+    index->add_synonyms(group, cx.args.rest(), !skips_scan);
+    cx.keyspace.search->schedule(*index);
+    return reply_changed(cx);
+}
+
+Status ft_syndump(Context& cx) {
+    KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
+    cx.reply().map(index->synonyms().size());
+    for (const auto& [word, groups] : index->synonyms()) {
+        cx.reply().bulk(word);
+        cx.reply().array(groups.size());
+        for (const std::string& group : groups) cx.reply().bulk(group);
+    }
+    return {};
+}
+
+constexpr Bytes kScanComplexity = "O(1), then O(N) in the background, where N is the number of keys";
+
+constexpr CommandSpec kIndexSpecs[] = {
+    {.name = "ft.create",
+     .run = ft_create,
+     .arity = at_least(5),
+     .flags = Flag::write | Flag::denyoom,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = kScanComplexity,
+     .summary = "Creates an index on hashes or JSON documents.",
+     .syntax = "index [ON (HASH|JSON)] [PREFIX count:integer prefix [prefix ...]] [FILTER filter] [LANGUAGE language] "
+               "[LANGUAGE_FIELD language-field] [SCORE score:double] [SCORE_FIELD score-field] [PAYLOAD_FIELD "
+               "payload-field] [MAXTEXTFIELDS] [TEMPORARY seconds:integer] [NOOFFSETS] [NOHL] [NOFIELDS] [NOFREQS] "
+               "[STOPWORDS count:integer [word [word ...]]] [SKIPINITIALSCAN] SCHEMA field type [option [option ...]]"},
+    {.name = "ft.alter",
+     .run = ft_alter,
+     .arity = at_least(6),
+     .flags = Flag::write | Flag::denyoom,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = kScanComplexity,
+     .summary = "Adds fields to an index.",
+     .syntax = "index [SKIPINITIALSCAN] SCHEMA ADD field type [option [option ...]]"},
+    {.name = "ft.info",
+     .run = ft_info,
+     .arity = exactly(2),
+     .flags = Flag::readonly,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the definition, size and state of an index.",
+     .syntax = "index"},
+    {.name = "ft._list",
+     .run = ft_list,
+     .arity = exactly(1),
+     .flags = Flag::readonly,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(N) where N is the number of indexes",
+     .summary = "Returns the names of the indexes of the database."},
+    {.name = "ft.aliasadd",
+     .run = ft_aliasadd,
+     .arity = exactly(3),
+     .flags = Flag::write | Flag::denyoom,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(1)",
+     .summary = "Adds an alias for an index.",
+     .syntax = "alias index"},
+    {.name = "ft.aliasupdate",
+     .run = ft_aliasupdate,
+     .arity = exactly(3),
+     .flags = Flag::write | Flag::denyoom,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(1)",
+     .summary = "Adds an alias, or moves it to another index.",
+     .syntax = "alias index"},
+    {.name = "ft.aliasdel",
+     .run = ft_aliasdel,
+     .arity = exactly(2),
+     .flags = Flag::write,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(1)",
+     .summary = "Removes an alias.",
+     .syntax = "alias"},
+    {.name = "ft.synupdate",
+     .run = ft_synupdate,
+     .arity = at_least(4),
+     .flags = Flag::write | Flag::denyoom,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = kScanComplexity,
+     .summary = "Adds words to a synonym group.",
+     .syntax = "index group [SKIPINITIALSCAN] word [word ...]"},
+    {.name = "ft.syndump",
+     .run = ft_syndump,
+     .arity = exactly(2),
+     .flags = Flag::readonly,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(N) where N is the number of words",
+     .summary = "Returns the synonym groups of each word.",
+     .syntax = "index"},
+};
+
+}  // namespace
+
+const std::span<const CommandSpec> kIndexCommands = kIndexSpecs;
+
+}  // namespace keel::search

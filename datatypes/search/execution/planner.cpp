@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/execution/planner.h"
+
+#include "datatypes/search/execution/boolean_matchers.h"
+
+namespace keel::search {
+
+namespace {
+
+using NodeKind = QueryNode::Kind;
+
+constexpr double kTagWeights[] = {1};
+constexpr double kPostingNs = 8;
+constexpr double kAreaTestNs = 40;
+
+std::vector<NumericRange> ranges_covering(const zset::geo::Area& area) {
+    std::vector<NumericRange> ranges;
+    for (const zset::Interval interval : area.cover())
+        ranges.push_back({interval.from, std::nextafter(interval.until, 0.0)});
+    return ranges;
+}
+
+}  // namespace
+
+Planner::Planner(Execution& execution, const QueryOptions& options, const Scoring& scoring,
+                 DistancesByClause& distances)
+    : execution_(execution),
+      schema_(execution.reader().schema()),
+      contents_(execution.reader().contents()),
+      options_(options),
+      scoring_(scoring),
+      distances_(distances) {}
+
+Steps Planner::plan(const QueryNode& root, MatcherPtr& out) { return plan(root, {1, contents_.size()}, out); }
+
+Steps Planner::plan(const QueryNode& node, Scope scope, MatcherPtr& out) {
+    constexpr double kMaxWeight = 1e100;  // so that no score is NaN
+    scope.weight = std::min(scope.weight * std::min(node.weight, kMaxWeight), kMaxWeight);
+    ++operands_;
+    switch (node.kind) {
+        case NodeKind::word:
+        case NodeKind::tags: return plan_terms(node, scope.weight, out);
+        case NodeKind::range:
+        case NodeKind::circle: return plan_range(node, scope.candidates, out);
+        case NodeKind::vector_range: return plan_vector_range(*node.vector, out);
+        case NodeKind::nothing: out = std::make_unique<ListMatcher>(); return {};
+        case NodeKind::missing:
+            out = match_not(match_set(contents_.field(node.field).present, contents_.size()));
+            return {};
+        case NodeKind::all:
+            cost_ns_ += 2.0 * contents_.keys().end();
+            out = match_everything(scoring_, scope.weight);
+            return {};
+        default: return plan_operands(node, scope, out);
+    }
+}
+
+Steps Planner::plan_operands(const QueryNode& node, Scope scope, MatcherPtr& out) {
+    constexpr std::size_t kOperandCost = 512;
+    std::vector<MatcherPtr> operands(node.children.size());
+    for (int pass = 0; pass < 2; ++pass) {  // ranges come last, because their plan depends on the others
+        for (std::size_t i = 0; i < operands.size(); ++i) {
+            const QueryNode& child = node.children[i];
+            if ((child.kind == NodeKind::range || child.kind == NodeKind::circle) != (pass == 1)) continue;
+            KEEL_AWAIT(plan(child, scope, operands[i]));
+            if (node.kind == NodeKind::intersection)
+                scope.candidates = std::min(scope.candidates, operands[i]->max_matches);
+            if (meter_.add(kOperandCost)) co_await kEndOfStep;
+        }
+    }
+    if (node.kind == NodeKind::intersection)
+        out =
+            match_all_of(std::move(operands), {schema_.text_field_bits(), node.slop, node.is_in_order, node.is_phrase});
+    else if (node.kind == NodeKind::alternatives)
+        out = match_any_of(std::move(operands), scoring_.scorer() == Scorer::dismax);
+    else
+        out = (node.kind == NodeKind::negation ? match_not : match_optionally)(std::move(operands.front()));
+}
+
+// ---- Words and tags
+
+FieldWeights Planner::weights_of(const QueryNode& node, bool is_for_stems) {
+    std::vector<double>& weights = weights_[{node.text_fields.get(), is_for_stems}];
+    if (!weights.empty()) return weights;
+    weights.resize(std::size_t{1} << schema_.text_field_bits(), -1);
+    execution_.charge(sizeof(double) * weights.size());
+    const std::vector<FieldId>& all = schema_.text_fields();
+    for (const FieldId id : node.text_fields != nullptr ? *node.text_fields : all) {
+        const Field& field = schema_.definition().fields[id];
+        if (!is_for_stems || field.is_stemmed)
+            weights[static_cast<std::size_t>(std::ranges::lower_bound(all, id) - all.begin())] = field.weight;
+    }
+    return weights;
+}
+
+void Planner::add_term(TermMatcher& matcher, const Term* term, FieldWeights fields) {
+    if (term == nullptr) return;
+    execution_.charge(matcher.add(*term, fields));
+    cost_ns_ +=
+        kPostingNs * static_cast<double>(std::max<std::size_t>(term->documents, term->postings.estimated_size()));
+    ++terms_;
+}
+
+void Planner::add_word(const QueryNode& node, TermMatcher& matcher) {
+    const TextIndex& text = contents_.text();
+    const std::string& word = node.patterns.front().text;
+    const FieldWeights fields = weights_of(node, false);
+    add_term(matcher, (word.empty() ? text.derived() : text.words()).find(word), fields);
+    const std::size_t with_word = matcher.shared_documents = matcher.max_matches;
+    if (node.is_verbatim || word.empty()) return;
+    const Synonyms& synonyms = execution_.reader().index().synonyms();
+    if (const auto found = synonyms.find(word); found != synonyms.end()) {
+        for (const std::string& group : found->second)
+            add_term(matcher, text.derived().find(synonym_term(group)), fields);
+    }
+    const Bytes stem = stem_of(word, options_.language.value_or(schema_.definition().language));
+    add_term(matcher, text.derived().find(stem_term(stem)), fields);
+    if (stem != word) add_term(matcher, text.words().find(stem), weights_of(node, true));
+    matcher.shared_documents = std::max(with_word, matcher.max_matches - (stem != word ? with_word : 0));
+}
+
+Steps Planner::plan_terms(const QueryNode& node, double weight, MatcherPtr& out) {
+    const bool is_word = node.kind == NodeKind::word;
+    const bool is_exact_word = is_word && node.patterns.front().kind == Pattern::Kind::exact;
+    TermMatcher::Kind kind = is_word ? TermMatcher::Kind::words : TermMatcher::Kind::tags;
+    if (is_exact_word && scoring_.scorer() == Scorer::bm25std_stem) kind = TermMatcher::Kind::words_as_one;
+    out = std::make_unique<TermMatcher>(scoring_, kind, weight);
+    auto& matcher = static_cast<TermMatcher&>(*out);
+    if (is_exact_word) co_return add_word(node, matcher);
+
+    const Dictionary& dictionary = is_word ? contents_.text().words() : contents_.field(node.field).tags->dictionary();
+    const FieldWeights fields = is_word ? weights_of(node, false) : kTagWeights;
+    const auto add = [&](const Term& term) { add_term(matcher, &term, fields); };
+    const std::size_t earlier_terms = terms_;
+    for (const Pattern& pattern : node.patterns) {
+        if (pattern.kind == Pattern::Kind::exact)
+            add_term(matcher, dictionary.find(pattern.text), fields);
+        else
+            KEEL_AWAIT(dictionary.expand(pattern, add));
+        if (pattern.kind != Pattern::Kind::exact || meter_.add(pattern.text.size())) co_await kEndOfStep;
+    }
+    if (terms_ - earlier_terms > TermMatcher::kMaxSkippedTerms) large_expansions_.push_back(&matcher);
+}
+
+// ---- Lists of documents
+
+Steps Planner::plan_range(const QueryNode& node, std::size_t candidates, MatcherPtr& out) {
+    constexpr std::size_t kListedPerStep = 512;
+    const NumberIndex& numbers = *contents_.field(node.field).numbers;
+    std::optional<zset::geo::Area> area;
+    if (node.kind == NodeKind::circle)
+        area = zset::geo::Area::circle({node.circle.longitude, node.circle.latitude}, node.circle.radius_m);
+    const std::vector<NumericRange> ranges = area ? ranges_covering(*area) : std::vector<NumericRange>(1, node.range);
+    const bool has_slow_test = area || numbers.has_lists();
+    std::size_t budget = has_slow_test ? candidates / 4 : std::min(candidates / 8, contents_.size() / 32);
+    auto list = std::make_unique<ListMatcher>();
+    for (const NumericRange range : ranges) {
+        for (auto at = numbers.ordered().lower_bound({range.min, 0});
+             at != numbers.ordered().end() && at->value <= range.max; ++at) {
+            if (budget-- == 0) {
+                cost_ns_ += (has_slow_test ? kAreaTestNs : 1) * static_cast<double>(numbers.ordered().size());
+                out = area ? match_area(numbers, *area) : match_range(numbers, range);
+                co_return;
+            }
+            if (!area || area->within(at->value)) list->add(at->doc);
+            if (budget % kListedPerStep == 0) co_await kEndOfStep;
+        }
+    }
+    execution_.charge(list->memory());
+    out = std::move(list);
+}
+
+Steps Planner::plan_vector_range(const VectorClause& clause, MatcherPtr& out) {
+    if (!distances_.contains(&clause)) KEEL_AWAIT(find_within_radius(execution_, clause, distances_[&clause]));
+    KEEL_AWAIT(list_documents(distances_[&clause], out));
+}
+
+Steps Planner::list_documents(const Distances& distances, MatcherPtr& out) {
+    auto list = std::make_unique<ListMatcher>();
+    for (const auto& found : distances) {
+        list->add(found.first);
+        if (meter_.add(0)) co_await kEndOfStep;
+    }
+    execution_.charge(list->memory());
+    out = std::move(list);
+}
+
+Steps Planner::list_keys(const std::vector<std::string>& keys, MatcherPtr& out) {
+    auto list = std::make_unique<ListMatcher>();
+    for (const std::string& key : keys) {
+        if (const std::optional<DocId> doc = contents_.keys().find(key)) list->add(*doc);
+        if (meter_.add(key.size())) co_await kEndOfStep;
+    }
+    out = std::move(list);
+}
+
+}  // namespace keel::search

@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/execution/ranking.h"
+
+#include <fmt/core.h>
+
+#include "datatypes/core/sort_in_steps.h"
+#include "datatypes/search/text/tokenizer.h"
+#include "protocol/base/number.h"
+
+namespace keel::search {
+
+namespace {
+
+constexpr double kLastKey = std::numeric_limits<double>::infinity();
+
+class Ranking {
+  public:
+    Ranking(Execution& execution, const SearchRequest& request, ResultPage& out)
+        : execution_(execution),
+          request_(request),
+          out_(out),
+          selection_(execution, request.query, request.options),
+          capacity_(request.limit == 0 ? 0 : request.offset + request.limit),
+          sign_(request.is_descending ? -1 : 1) {}
+
+    Steps run() {
+        if (const Status chosen = choose_order(); !chosen) co_await execution_.fail(chosen.error());
+        const bool is_scored = capacity_ != 0 && (request_.has_scores || (!request_.sort_by && clause_ == nullptr));
+        const auto collect = [this](DocId page, const Mask& docs, const Scores& scores) {
+            add_window(page, docs, scores);
+        };
+        KEEL_AWAIT(selection_.run(Selection::Scored{is_scored}, collect));
+        if (unread_) KEEL_AWAIT(read_sort_values());
+        KEEL_AWAIT(sort_in_steps(std::span{out_.hits}, 0, out_.hits.size(), Order{this}));
+        out_.distances = std::move(selection_.distances);
+    }
+
+  private:
+    struct Order {
+        Ranking* ranking;
+
+        bool operator()(const Hit& a, const Hit& b) const {
+            if (a.key != b.key) return a.key < b.key;
+            const int order = a.text == b.text ? 0 : ranking->compare_texts(a.text, b.text);
+            return order != 0 ? order < 0 : a.doc < b.doc;
+        }
+    };
+
+    Status choose_order() {
+        if (!request_.sort_by) {
+            if (request_.query.nearest && !request_.has_scores) clause_ = &*request_.query.nearest;
+            return {};
+        }
+        for (const VectorClause* const clause : named_vector_clauses(request_.query)) {
+            if (clause->alias == *request_.sort_by) clause_ = clause;
+        }
+        if (clause_ != nullptr) return {};
+        const Definition& definition = execution_.reader().schema().definition();
+        const std::optional<FieldId> id = definition.find_field(*request_.sort_by);
+        if (!id) return Error{fmt::format("Property `{}` not loaded nor in schema", *request_.sort_by)};
+        const Field& field = definition.fields[*id];
+        const FieldIndex& index = execution_.reader().contents().field(*id);
+        is_numeric_ = field.type == FieldType::numeric;
+        folds_case_ = field.is_sortable && !field.is_unnormalized;
+        numbers_ = is_numeric_ ? index.numbers.get() : nullptr;
+        tags_ = index.tags.get();
+        if (numbers_ == nullptr && tags_ == nullptr) unread_.emplace();
+        return {};
+    }
+
+    // ---- Strings
+
+    Bytes text_of(std::uint32_t id, std::string& scratch) const {
+        const Bytes text = tags_ != nullptr ? tags_->text_of({id}) : read_texts_[id];
+        return folds_case_ ? fold_case(text, scratch) : text;
+    }
+
+    int compare_texts(std::uint32_t a, std::uint32_t b) {
+        if (a == kNoSortValue || b == kNoSortValue) return a == kNoSortValue ? 1 : -1;
+        if (request_.is_descending) std::swap(a, b);
+        return text_of(a, scratch_[0]).compare(text_of(b, scratch_[1]));
+    }
+
+    void offer_text(DocId doc, double score, std::uint32_t id) {
+        constexpr std::size_t kKeyBytes = 6;
+        const Bytes text = text_of(id, scratch_[0]);
+        std::int64_t head = 0;
+        for (std::size_t i = 0; i < kKeyBytes; ++i)
+            head = head << 8 | (i < text.size() ? load<std::uint8_t>(&text[i]) : 0);
+        offer({sign_ * static_cast<double>(head), score, doc, id});
+    }
+
+    // ---- The heap
+
+    // NaN: missing.
+    void offer_number(DocId doc, double score, double value) {
+        offer(std::isnan(value) ? Hit{kLastKey, score, doc, kNoSortValue} : Hit{sign_ * value, score, doc, 0});
+    }
+
+    void offer(const Hit& hit) {
+        constexpr std::size_t kMaxCopiedHits = 4096;
+        std::vector<Hit>& heap = out_.hits;
+        rejected_text_ = kNoSortValue;
+        if (heap.size() == capacity_) {
+            rejected_text_ = hit.text;
+            if (!Order{this}(hit, heap.front())) return;
+            rejected_text_ = heap.front().text;
+            std::pop_heap(heap.begin(), heap.end(), Order{this});
+            heap.pop_back();
+        }
+        if (heap.size() == heap.capacity())
+            heap.reserve(std::min(capacity_, heap.empty() ? kMaxCopiedHits : execution_.reader().contents().size()));
+        heap.push_back(hit);
+        std::push_heap(heap.begin(), heap.end(), Order{this});
+        if (heap.size() == capacity_) max_key_ = heap.front().key;
+    }
+
+    void add_window(DocId page, const Mask& docs, const Scores& scores) {
+        out_.total += docs.count();
+        if (capacity_ == 0) return;
+        if (numbers_ != nullptr) return add_numbers(page, docs, scores);
+        if (request_.sort_by || clause_ != nullptr)
+            return docs.each([&](std::uint32_t at) { add_document(page + at, request_.has_scores ? scores[at] : 0); });
+        docs.each([&](std::uint32_t at) {
+            if (!(-scores[at] >= max_key_)) offer_number(page + at, scores[at], -scores[at]);
+        });
+    }
+
+    // Numbers often grow with the ids, as times do. Starting at the better end spares most insertions then.
+    void add_numbers(DocId page, const Mask& docs, const Scores& scores) {
+        const std::span<const NumberIndex::Cell> cells = numbers_->column().page_of(page);
+        const auto value_at = [cells](std::uint32_t at) {
+            return (at < cells.size() ? cells[at] : NumberIndex::Cell{}).value;
+        };
+        std::array<std::uint32_t, kPageIds> offsets;
+        std::size_t count = 0;
+        docs.each([&, sign = sign_, max_key = max_key_](std::uint32_t at) {
+            offsets[count] = at;
+            count += sign * value_at(at) > max_key ? 0 : 1;
+        });
+        if (request_.is_descending) std::reverse(offsets.data(), offsets.data() + count);
+        for (const std::uint32_t at : std::span{offsets}.first(count))
+            offer_number(page + at, request_.has_scores ? scores[at] : 0, value_at(at));
+    }
+
+    void add_document(DocId doc, double score) {
+        if (unread_) {
+            execution_.charge(sizeof(Hit));
+            return unread_->push_back({0, score, doc, 0});
+        }
+        if (tags_ != nullptr) {
+            const TagIndex::Cell cell = tags_->column().get(doc);
+            return cell.is_present() ? offer_text(doc, score, cell.bits) : offer_number(doc, score, NAN);
+        }
+        const Distances& distances = selection_.distances[clause_];
+        const auto found = distances.find(doc);
+        offer_number(doc, score, found == distances.end() ? NAN : found->second);
+    }
+
+    // For a field without a column.
+    Steps read_sort_values() {
+        constexpr std::size_t kReadAhead = 16;
+        Reader& reader = execution_.reader();
+        reader.unfreeze();
+        const FieldPath path = reader.schema().path_of(*request_.sort_by);
+        std::vector<std::uint32_t> free_texts;
+        std::uint32_t text_count = 0;
+        for (StepMeter meter; !unread_->empty(); unread_->pop_front()) {
+            const Hit hit = unread_->front();
+            while (execution_.awaits(hit.doc)) co_await kEndOfStep;
+            if (unread_->size() > kReadAhead) reader.prefetch((*unread_)[kReadAhead].doc);
+            const Result<Document> document = reader.open(hit.doc);
+            if (!document) co_await execution_.fail(document.error());
+            const std::optional<Bytes> text = document->text(path, scratch_[1]);
+            if (!text || is_numeric_) {
+                offer_number(hit.doc, hit.score, parse_double(text.value_or("")).value_or(NAN));
+            } else {
+                if (free_texts.empty()) free_texts.push_back(text_count++);
+                std::string& copy = read_texts_.edit(free_texts.back());
+                const std::size_t old_capacity = copy.capacity();
+                execution_.charge(copy.assign(*text).capacity() - old_capacity);
+                offer_text(hit.doc, hit.score, free_texts.back());
+                free_texts.pop_back();
+                if (rejected_text_ != kNoSortValue) free_texts.push_back(rejected_text_);
+            }
+            if (meter.add(text.value_or("").size())) co_await kEndOfStep;
+        }
+    }
+
+    Execution& execution_;
+    const SearchRequest& request_;
+    ResultPage& out_;
+    Selection selection_;
+    const std::size_t capacity_;
+    const double sign_;
+    double max_key_ = kLastKey;
+
+    // Where the sort values are; none of these for scores.
+    const VectorClause* clause_ = nullptr;
+    const NumberIndex* numbers_ = nullptr;
+    const TagIndex* tags_ = nullptr;
+    std::optional<std::deque<Hit>> unread_;
+
+    bool is_numeric_ = false;
+    bool folds_case_ = false;
+    PagedColumn<std::string> read_texts_;
+    std::uint32_t rejected_text_ = kNoSortValue;  // by the last offer()
+    std::array<std::string, 2> scratch_;
+};
+
+}  // namespace
+
+Steps rank(Execution& execution, const SearchRequest& request, ResultPage& out) {
+    Ranking ranking{execution, request, out};
+    KEEL_AWAIT(ranking.run());
+}
+
+}  // namespace keel::search

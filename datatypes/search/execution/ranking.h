@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Finds the page of FT.SEARCH: it counts all matches, and keeps the first `offset + limit` in a heap.
+//
+// The order is that of SORTBY, with missing values last. Without it, KNN results are ordered by distance unless scores are
+// requested, and all others by descending score. Ties follow the document ids.
+#pragma once
+
+#include "datatypes/search/execution/selection.h"
+
+namespace keel::search {
+
+struct Hit {
+    double key;  // ascending; for a string, its first bytes
+    double score;
+    DocId doc;
+    std::uint32_t text;  // identifies that string; kNoSortValue if the document has no value to sort by
+};
+
+inline constexpr std::uint32_t kNoSortValue = UINT32_MAX;
+
+struct ResultPage {
+    std::size_t total = 0;
+    std::vector<Hit> hits;  // including those before the offset
+    DistancesByClause distances;
+};
+
+// The reader must be frozen.
+Steps rank(Execution& execution, const SearchRequest& request, ResultPage& out);
+
+}  // namespace keel::search

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/replies/search_reply.h"
+
+#include <charconv>
+
+#include "datatypes/search/replies/highlighter.h"
+#include "datatypes/search/text/tokenizer.h"
+
+namespace keel::search {
+
+namespace {
+
+class SearchReplyWriter {
+  public:
+    SearchReplyWriter(Execution& execution, const SearchRequest& request, const ResultPage& page, Reply& reply)
+        : execution_(execution),
+          reader_(execution.reader()),
+          request_(request),
+          page_(page),
+          reply_(reply),
+          is_map_(reply.protocol() == 3),
+          clauses_(named_vector_clauses(request.query)) {
+        if (request.has_content) choose_fields();
+        if (request.has_sort_keys && request.sort_by) sort_field_ = resolve(*request.sort_by, "");
+        if (request.highlighting) highlighter_.emplace(reader_.schema(), reader_.index().synonyms(), request);
+    }
+
+    Steps write() {
+        constexpr std::size_t kReadAhead = 16;
+        const std::span<const Hit> hits = std::span{page_.hits}.subspan(std::min(request_.offset, page_.hits.size()));
+        write_header(hits.size());
+        for (std::size_t i = 0, prefetched = 0; i < hits.size(); ++i) {
+            if (reads_values_) {
+                while (prefetched < std::min(i + kReadAhead, hits.size())) reader_.prefetch(hits[prefetched++].doc);
+                while (execution_.awaits(hits[i].doc)) co_await kEndOfStep;
+            }
+            const std::size_t start = reply_.output().bytes();
+            if (const Status written = write_hit(hits[i]); !written) co_await execution_.fail(written.error());
+            if (!unmarked_.empty()) KEEL_AWAIT(write_highlighted());
+            if (is_map_) name("values").empty_array();
+            execution_.charge(reply_.output().bytes() - start);
+            if (meter_.add(reply_.output().bytes() - start + 32 * fields_.size())) co_await kEndOfStep;
+        }
+        if (!is_map_) co_return;
+        name("total_results").integer(static_cast<std::int64_t>(page_.total));
+        name("warning").array(execution_.is_partial() ? 1 : 0);
+        if (execution_.is_partial()) reply_.simple(kQueryTimeout.text);
+    }
+
+  private:
+    // A distance, or a part of the document.
+    struct Output {
+        Bytes name;
+        const Distances* distances = nullptr;
+        std::optional<FieldPath> path{};
+    };
+    struct Unmarked {
+        std::string name;
+        std::string text;
+        std::optional<FieldId> field;
+    };
+
+    Output resolve(Bytes source, Bytes output_name) {
+        for (const VectorClause* const clause : clauses_) {
+            if (clause->alias == source) return {output_name, &page_.distances.at(clause)};
+        }
+        reads_values_ = true;
+        return {output_name, nullptr, reader_.schema().path_of(source)};
+    }
+
+    void choose_fields() {
+        if (request_.returned) {
+            for (const ReturnedField& field : *request_.returned) fields_.push_back(resolve(field.source, field.name));
+            return;
+        }
+        const bool is_json = reader_.schema().definition().is_json;
+        for (const VectorClause* const clause : clauses_) fields_.push_back(resolve(clause->alias, clause->alias));
+        if (request_.sort_by) {
+            if (Output sorted = resolve(*request_.sort_by, *request_.sort_by); sorted.path)
+                fields_.push_back(std::move(sorted));
+        }
+        if (is_json) fields_.push_back({"$", nullptr, FieldPath{"$", true}});
+        has_whole_hash_ = !is_json;
+        reads_values_ = true;
+    }
+
+    Reply& name(Bytes key) {
+        if (is_map_) reply_.simple(key);
+        return reply_;
+    }
+
+    [[nodiscard]] std::size_t parts_per_hit() const {
+        return std::size_t{1} + request_.has_scores + request_.has_payloads + request_.has_sort_keys +
+               request_.has_content;
+    }
+
+    void write_header(std::size_t count) {
+        if (!is_map_) {
+            reply_.array(1 + count * parts_per_hit());
+            return reply_.integer(static_cast<std::int64_t>(page_.total));
+        }
+        reply_.map(5);
+        name("attributes").empty_array();
+        name("format").simple("STRING");
+        name("results").array(count);
+    }
+
+    void write_optional(Bytes key, std::optional<Bytes> text) { text ? name(key).bulk(*text) : name(key).null(); }
+
+    Status write_hit(const Hit& hit) {
+        if (reads_values_) {
+            KEEL_TRY(document_, reader_.open(hit.doc));
+        }
+        if (is_map_) reply_.map(parts_per_hit() + 1);
+        name("id").bulk(reader_.key(hit.doc));
+        if (request_.has_scores) name("score").number(hit.score);
+        if (request_.has_payloads) write_optional("payload", reader_.schema().payload_of(*document_, scratch_));
+        if (request_.has_sort_keys) write_optional("sortkey", sort_key_of(hit));
+        return request_.has_content ? write_content(hit.doc) : Status{};
+    }
+
+    std::optional<std::string> sort_key_of(const Hit& hit) {
+        if (!sort_field_ || hit.text == kNoSortValue) return std::nullopt;
+        const Definition& definition = reader_.schema().definition();
+        const Field* const field =
+            sort_field_->path ? &definition.fields[*definition.find_field(*request_.sort_by)] : nullptr;
+        if (field == nullptr || field->type == FieldType::numeric)
+            return '#' + double_text(request_.is_descending ? -hit.key : hit.key);
+        const Bytes text = document_->text(*sort_field_->path, scratch_).value_or("");
+        std::string folded;
+        return std::string{"$"}.append(field->is_sortable && !field->is_unnormalized ? fold_case(text, folded) : text);
+    }
+
+    std::optional<Bytes> value_of(const Output& field, DocId doc) {
+        constexpr int kDigits = 12;
+        if (field.path)
+            return request_.options.dialect >= 3 ? document_->all_as_text(*field.path, scratch_)
+                                                 : document_->text(*field.path, scratch_);
+        const auto found = field.distances->find(doc);
+        if (found == field.distances->end()) return std::nullopt;
+        return Bytes{
+            digits_.begin(),
+            std::to_chars(digits_.begin(), digits_.end(), found->second, std::chars_format::general, kDigits).ptr};
+    }
+
+    // Highlighting takes several steps, so it works on copies.
+    Status write_content(DocId doc) {
+        DeferredLength length = name("extra_attributes").deferred_map();
+        std::size_t count = 0;
+        std::size_t bytes = 0;
+        const auto add = [&](Bytes key, Bytes source, Bytes text) {
+            ++count;
+            if ((bytes += key.size() + text.size()) > kMaxQueryBytes) return;
+            if (highlighter_)
+                return unmarked_.push_back({std::string{key}, std::string{text}, highlighter_->find_field(source)});
+            reply_.bulk(key);
+            reply_.bulk(text);
+        };
+        for (const Output& field : fields_) {
+            if (bytes > kMaxQueryBytes) break;
+            if (const std::optional<Bytes> text = value_of(field, doc))
+                add(field.name, field.path ? field.path->text() : "", *text);
+        }
+        if (has_whole_hash_) {
+            document_->each_field([&](Bytes key, Bytes text) {
+                if (std::ranges::count(fields_, key, &Output::name) == 0) add(key, key, text);
+            });
+        }
+        length.end(count);
+        return bytes > kMaxQueryBytes ? kQueryTooLarge : Status{};
+    }
+
+    Steps write_highlighted() {
+        const Language language = document_ ? reader_.schema().language_of(*document_) : Language::english;
+        for (Unmarked& one : unmarked_) {
+            if (one.field) KEEL_AWAIT(highlighter_->mark(std::exchange(one.text, {}), *one.field, language, one.text));
+            if (reply_.output().bytes() + one.text.size() > kMaxQueryBytes) co_await execution_.fail(kQueryTooLarge);
+            reply_.bulk(one.name);
+            reply_.bulk(one.text);
+            if (meter_.add(16 * std::exchange(one.text, {}).size())) co_await kEndOfStep;
+        }
+        unmarked_.clear();
+    }
+
+    Execution& execution_;
+    Reader& reader_;
+    const SearchRequest& request_;
+    const ResultPage& page_;
+    Reply& reply_;
+    const bool is_map_;
+    const std::vector<const VectorClause*> clauses_;
+    std::vector<Output> fields_;
+    std::optional<Output> sort_field_;
+    std::optional<Highlighter> highlighter_;
+    bool has_whole_hash_ = false;
+    bool reads_values_ = request_.has_payloads;
+
+    std::optional<Document> document_;  // until the step ends
+    std::vector<Unmarked> unmarked_;
+    std::string scratch_;
+    std::array<char, kDoubleChars> digits_{};
+    StepMeter meter_;
+};
+
+}  // namespace
+
+Steps write_search_reply(Execution& execution, const SearchRequest& request, const ResultPage& page, Reply& reply) {
+    SearchReplyWriter writer{execution, request, page, reply};
+    KEEL_AWAIT(writer.write());
+}
+
+}  // namespace keel::search
