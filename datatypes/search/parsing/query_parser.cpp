@@ -25,29 +25,17 @@ using Kind = QueryNode::Kind;
 // Empty if it consisted of stop words. Operators then ignore it, unlike a node that matches nothing.
 using Operand = std::optional<QueryNode>;
 
-// Collects the operands of one operator. A single one needs no parent, and no allocation.
-class OperandList {
-  public:
-    void add(Operand&& operand) {
-        if (!operand) return;
-        if (last_) {
-            others_.reserve(4);
-            others_.push_back(std::move(*last_));
-        }
-        last_ = std::move(operand);
-    }
+void add_child(QueryNode& parent, Operand&& operand) {
+    if (!operand) return;
+    parent.children.reserve(4);
+    parent.children.push_back(std::move(*operand));
+}
 
-    Operand join(QueryNode&& parent) {
-        if (others_.empty()) return std::move(last_);
-        others_.push_back(std::move(*last_));
-        parent.children = std::move(others_);
-        return std::move(parent);
-    }
-
-  private:
-    std::vector<QueryNode> others_;
-    Operand last_;
-};
+// An intersection or union needs two operands.
+Operand simplified(QueryNode&& parent) {
+    if (parent.children.empty()) return std::nullopt;
+    return std::move(parent.children.size() == 1 ? parent.children[0] : parent);
+}
 
 Operand wrap_operand(Kind kind, Operand&& operand) {
     if (!operand) return std::nullopt;
@@ -78,7 +66,7 @@ class QueryParser {
         Query query;
         in_.skip_separators();
         if (in_.is_at_end()) return query;
-        KEEL_TRY(Operand root, read_alternatives());
+        KEEL_TRY(auto&& root, read_alternatives());
         if (root) query.root = std::move(*root);
         if (in_.accept_arrow("[")) {
             KEEL_TRY(query.nearest, read_nearest(in_, definition_));
@@ -95,23 +83,39 @@ class QueryParser {
         bool is_inside_field = false;
     };
 
+    // Nodes are large. Here and below, a single return statement lets a lone operand pass without being moved.
     Result<Operand> read_alternatives() {
-        OperandList operands;
-        do {
-            KEEL_TRY(Operand && operand, read_intersection(&QueryParser::is_at_operand));
-            operands.add(std::move(operand));
-        } while (in_.accept("|"));
-        return operands.join({.kind = Kind::alternatives});
+        auto operand = read_intersection(&QueryParser::is_at_operand);
+        if (operand && in_.peek() == '|') operand = continue_alternatives(*std::move(operand));
+        return operand;
     }
 
-    Result<Operand> read_intersection(bool (QueryParser::*continues)() const) {
-        OperandList operands;
-        do {
-            KEEL_TRY(Operand && operand, read_operand());
-            operands.add(std::move(operand));
-            in_.skip_separators();
-        } while ((this->*continues)());
-        return operands.join({.kind = Kind::intersection, .slop = options_.slop, .is_in_order = options_.is_in_order});
+    Result<Operand> continue_alternatives(Operand&& first) {
+        QueryNode parent{.kind = Kind::alternatives};
+        add_child(parent, std::move(first));
+        while (in_.accept_adjacent("|")) {
+            KEEL_TRY(auto&& operand, read_intersection(&QueryParser::is_at_operand));
+            add_child(parent, std::move(operand));
+        }
+        return simplified(std::move(parent));
+    }
+
+    using Lookahead = bool (QueryParser::*)() const;
+
+    Result<Operand> read_intersection(Lookahead continues) {
+        auto operand = read_operand();
+        if (operand && (this->*continues)()) operand = continue_intersection(*std::move(operand), continues);
+        return operand;
+    }
+
+    Result<Operand> continue_intersection(Operand&& first, Lookahead continues) {
+        QueryNode parent{.kind = Kind::intersection, .slop = options_.slop, .is_in_order = options_.is_in_order};
+        add_child(parent, std::move(first));
+        while ((this->*continues)()) {
+            KEEL_TRY(auto&& operand, read_operand());
+            add_child(parent, std::move(operand));
+        }
+        return simplified(std::move(parent));
     }
 
     [[nodiscard]] bool is_at_operand() const {
@@ -130,28 +134,40 @@ class QueryParser {
         return read_operand();
     }
 
+    // Skips the separators on both sides.
     Result<Operand> read_operand() {
         in_.skip_separators();
-        if (depth_++ > kMaxQueryDepth) {
-            return in_.error_at(in_.offset(), fmt::format("Query is nested deeper than {} levels", kMaxQueryDepth));
-        }
-        KEEL_TRY(Operand && operand, read_plain_operand());
+        ++depth_;
+        auto operand = read_plain_operand();
         --depth_;
+        if (operand) {
+            if (auto status = read_attributes(*operand); !status) operand = std::move(status).error();
+        }
+        return operand;
+    }
+
+    Status read_attributes(Operand& operand) {
+        in_.skip_separators();
+        if (in_.peek() != '=') return {};
         KEEL_TRY(in_.read_attributes(
             [&](Bytes name, Bytes value) { return operand ? set_attribute(*operand, name, value) : Status{}; }));
-        return std::move(operand);
+        in_.skip_separators();
+        return {};
     }
 
     Result<Operand> read_plain_operand() {
+        if (depth_ - 1 > kMaxQueryDepth) {
+            return in_.error_at(in_.offset(), fmt::format("Query is nested deeper than {} levels", kMaxQueryDepth));
+        }
         if (in_.accept_adjacent("(")) {
             KEEL_TRY(count_group());
-            KEEL_TRY(Operand && group, read_alternatives());
+            KEEL_TRY(auto&& group, read_alternatives());
             KEEL_TRY(in_.expect(")"));
             return std::move(group);
         }
         KEEL_TRY(in_.count_operand());
         if (const bool is_negated = in_.accept_adjacent("-"); is_negated || in_.accept_adjacent("~")) {
-            KEEL_TRY(Operand && covered, read_covered());
+            KEEL_TRY(auto&& covered, read_covered());
             return wrap_operand(is_negated ? Kind::negation : Kind::optional, std::move(covered));
         }
         if (in_.peek() == '@') return read_field_operand();
@@ -192,7 +208,7 @@ class QueryParser {
     }
 
     Result<Operand> read_words() {
-        KEEL_TRY(Term && term, read_text_term(in_));
+        KEEL_TRY(auto&& term, read_text_term(in_));
         const bool is_exact = term.pattern.kind == Pattern::Kind::exact;
         if (finds_empty_values(term.pattern)) {
             if (!scope_indexes_empty()) return kEmptyNotIndexed;
@@ -206,14 +222,14 @@ class QueryParser {
     }
 
     Result<Operand> read_phrase(Bytes text) {
-        OperandList words;
+        QueryNode words{.kind = Kind::intersection, .slop = 0, .is_in_order = true, .is_phrase = true};
         for (Tokenizer tokenizer{text}; tokenizer.next();) {
             KEEL_TRY(in_.count_operand());
-            if (!is_stop_word(tokenizer.word())) words.add(word_node({.text = std::string{tokenizer.word()}}, true));
+            if (is_stop_word(tokenizer.word())) continue;
+            add_child(words, word_node({.text = std::string{tokenizer.word()}}, true));
         }
-        Operand phrase = words.join({.kind = Kind::intersection, .slop = 0, .is_in_order = true, .is_phrase = true});
-        if (!phrase || is_scope_empty()) return Operand{QueryNode{}};
-        return phrase;
+        if (words.children.empty() || is_scope_empty()) return Operand{QueryNode{}};
+        return simplified(std::move(words));
     }
 
     [[nodiscard]] bool is_stop_word(Bytes word) const {
@@ -271,7 +287,7 @@ class QueryParser {
 
     Result<Operand> read_field_operand() {
         if (scope_.is_inside_field && !in_.is_dialect_1()) return in_.syntax_error();
-        KEEL_TRY(FieldName && field, read_field_name());
+        KEEL_TRY(auto&& field, read_field_name());
         const std::size_t after_name = in_.offset();
         if (in_.accept(":")) {
             if (in_.accept("{")) return read_tag_operand(field);
@@ -303,7 +319,7 @@ class QueryParser {
 
     Result<Operand> read_tag_operand(const FieldName& name) {
         KEEL_TRY(const auto id, resolve(name, FieldType::tag));
-        KEEL_TRY(QueryNode && node, read_tags(in_));
+        KEEL_TRY(auto&& node, read_tags(in_));
         if (!id) return Operand{QueryNode{}};
         node.field = *id;
         const Field& field = definition_.fields[*id];
@@ -317,11 +333,11 @@ class QueryParser {
             KEEL_TRY(in_.require_dialect_2("a vector query"));
             KEEL_TRY(const auto id, resolve(field, FieldType::vector));
             KEEL_CHECK(id.has_value());  // a vector field is always indexed
-            KEEL_TRY(VectorClause && clause, read_vector_range(in_, definition_, *id));
+            KEEL_TRY(auto&& clause, read_vector_range(in_, definition_, *id));
             last_vector_range_ = std::make_shared<VectorClause>(std::move(clause));
             return Operand{{.kind = Kind::vector_range, .field = *id, .vector = last_vector_range_}};
         }
-        KEEL_TRY(QueryNode && node, read_range_or_circle(in_));
+        KEEL_TRY(auto&& node, read_range_or_circle(in_));
         KEEL_TRY(const auto id, resolve(field, node.kind == Kind::range ? FieldType::numeric : FieldType::geo));
         bind_field(node, id);
         return Operand{std::move(node)};

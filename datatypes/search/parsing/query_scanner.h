@@ -31,7 +31,7 @@ class QueryScanner {
     }
     [[nodiscard]] bool is_at_word(std::size_t ahead = 0) const;
     bool accept_adjacent(Bytes symbol) {
-        if (!text_.substr(offset_).starts_with(symbol)) return false;
+        if (peek() != symbol[0] || !equal_short(text_.substr(offset_, symbol.size()), symbol)) return false;
         offset_ += symbol.size();
         return true;
     }
