@@ -27,7 +27,10 @@ Steps Execution::wait_for_index() {
     while (may_continue() && !index_->is_current()) {
         const bool is_scanning = index_->is_scanning();
         const MemoryState memory = is_scanning ? catalog_.memory_state() : MemoryState::available;
-        const Result<Progress> progress = index_->catch_up(memory == MemoryState::available, limits_.blocks);
+        // A build is left to the background task if possible, or its memory would count as this client's.
+        const Result<Progress> progress = is_scanning && !limits_.blocks
+                                              ? Progress::waiting
+                                              : index_->catch_up(memory == MemoryState::available, limits_.blocks);
         catalog_.schedule(*index_);
         if (index_->is_current()) break;
         is_waiting_ = progress && *progress == Progress::waiting;
