@@ -150,7 +150,7 @@ set(KEEL_JOINED_FOLDERS
   "server/debug server/info server/memory server/metrics server/observers"
   "server/acl server/audit server/core server/process server/session"
   "server/net server/clients"
-  "server/tier server/stores server/namespaces server/search"
+  "server/tier server/stores server/namespaces"
   "tests tests/support tests/tools/reference tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless tests/persistence/tier"
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/bloom tests/datatypes/cuckoo"

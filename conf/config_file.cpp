@@ -219,6 +219,8 @@ Status Config::load_module(Bytes path, std::span<const std::string> arguments) {
         const Parameter* const parameter = find_parameter(builtin->parameter_for(arguments[i]));
         if (parameter == nullptr || i + 1 == arguments.size()) {
             add_note(fmt::format("The argument '{}' of 'loadmodule {}' is ignored.", arguments[i], path));
+            const bool is_flag = i + 1 < arguments.size() && !builtin->parameter_for(arguments[i + 1]).empty();
+            if (is_flag) --i;
         } else if (!configured_.contains(parameter)) {
             // As with an included file, CONFIG REWRITE must override a line that it cannot edit.
             KEEL_TRY(say(*parameter, arguments.subspan(i + 1, 1), Source::included_file));

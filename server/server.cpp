@@ -29,6 +29,7 @@
 #include "server/namespaces/namespace_limits.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
+#include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/stores/backing_stores.h"
 #include "server/tasks.h"
@@ -145,8 +146,6 @@ void apply_feed_settings(Server& server) {
 
 }  // namespace
 
-class SearchService {};
-
 Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts process_facts)
     : config(configuration),
       settings(configuration.settings()),
@@ -165,7 +164,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                   const std::uint64_t buffers =
                       stream_buffer_bytes(*this) + clients.oversized().bytes() + keyspace.views.extra_bytes() +
                       (cluster ? cluster->transfers().buffer_bytes() : 0) + (tier ? tier->buffer_bytes() : 0);
-                  const std::uint64_t unreported = untold.bytes() + keyspace.changes.memory_bytes();
+                  const std::uint64_t unreported =
+                      untold.bytes() + keyspace.changes.memory_bytes() + search->uncounted_bytes();
                   return memory_against_limit(*scripting, buffers, unreported) + compaction.lasting_holes();
               }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
@@ -301,6 +301,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       discovery(replication_deps, pubsub),
       consistency(*this),
       write_gate(*this),
+      search(std::make_unique<SearchService>(replication_deps, lazy_free, memory_limit)),
       sliced_replies(*this),
       sentinel_deps{.config = config,
                     .settings = settings,
@@ -467,6 +468,7 @@ Status Server::rename_commands() {
 void Server::reset_statistics() {
     stats.reset();
     keyspace.counters = {};
+    search->reset_counters();
     if (Namespaces* const namespaces = keyspace.namespaces()) namespaces->reset_counters();
     if (tier) tier->reset_counters();
     if (stores) stores->reset_counters();

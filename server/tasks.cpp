@@ -12,6 +12,7 @@
 #include "server/namespaces/namespace_limits.h"
 #include "server/process/crash_report.h"
 #include "server/replication/stranded_clients.h"
+#include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 #include "server/stores/backing_stores.h"
@@ -25,6 +26,11 @@ namespace {
 void wake_refused_writers(Server& server) {
     if (server.memory_limit.anyone_waits() && server.tier->refuses_writers())
         server.reclaimer.wake_all(server.memory_limit);
+}
+
+void work_on_indexes(Server& server) {
+    server.search->work();
+    if (!server.search->has_work()) server.sliced_replies.wake_waiting();
 }
 
 // Backing stores can be added at any time. They share the tasks of other features, which costs least without them.
@@ -109,7 +115,8 @@ void schedule_background_tasks(Server& server) {
     Reclaimer& reclaimer = server.reclaimer;
     scheduler.add_background([&reclaimer] { return reclaimer.expire(); },
                              [&reclaimer](std::int64_t now_us) { return reclaimer.next_expiry_us(now_us); });
-    // One task with the tier, backing stores and namespaces, which then cost nothing if unused. Cooling precedes eviction.
+    // One task with the tier, backing stores, namespaces and search, which then cost nothing if unused. Cooling precedes
+    // eviction.
     scheduler.add_background(
         [&server] {
             bool has_changed = server.stores && server.stores->work();
@@ -119,12 +126,15 @@ void schedule_background_tasks(Server& server) {
                 server.key_gate.work();
                 wake_refused_writers(server);
             }
-            return server.reclaimer.evict(server.memory_limit) || has_changed;
+            has_changed = server.reclaimer.evict(server.memory_limit) || has_changed;
+            if (server.search->has_work()) work_on_indexes(server);
+            return has_changed;
         },
         [&server](std::int64_t now_us) {
             std::int64_t next_us = server.memory_limit.next_work_us(now_us);
             if (server.namespace_limits) next_us = std::min(next_us, server.namespace_limits->next_work_us(now_us));
             if (server.stores) next_us = std::min(next_us, server.stores->next_work_us(now_us));
+            if (server.search->has_work()) next_us = std::min(next_us, server.search->next_work_us(now_us));
             if (!server.tier) return next_us;
             return server.key_gate.has_work() ? now_us : std::min(next_us, server.tier->next_work_us(now_us));
         });
@@ -208,6 +218,7 @@ void schedule_periodic_tasks(Server& server) {
                                                        server.clients.held_replies()}]() mutable { stranded.cron(); });
     scheduler.add_periodic([&server] { server.shutdown.cron(); });
     scheduler.add_periodic([&server] { server.migrations.cron(); });
+    scheduler.add_periodic([&server] { server.search->cron(); });
 }
 
 }  // namespace

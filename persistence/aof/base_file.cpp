@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "datatypes/search/saved_indexes.h"
 #include "persistence/aof/rewrite.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/format.h"
@@ -25,9 +26,18 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
         append_request(text, words);
         out.write(text);
     };
+    // As a PING, which a server without search ignores.
+    const auto write_index_field = [&](Bytes name, Bytes value) {
+        write({"PING", std::string{name}.append(" ").append(value)});
+    };
+    stream.graph_sink = [&](Bytes chunk) {
+        write_index_field(search::kGraphField, chunk);
+        return out.status();
+    };
     for (const std::string& code : stream.plan().libraries) write({"FUNCTION", "LOAD", code});
     for (const auto& [name, record] : stream.plan().facts) {
         if (name == rdb::kSlotMigrationField) write({"PING", std::string{rdb::kSlotMigrationPrefix} + record});
+        if (name == search::kIndexField) write_index_field(name, record);
     }
     int selected = -1;
     KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {

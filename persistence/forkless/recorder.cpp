@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "datatypes/search/saved_indexes.h"
+
 namespace keel::forkless {
 
 namespace {
@@ -53,6 +55,8 @@ Recorder::Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_b
           side_chunks_.push_back(std::move(chunk));
       }) {
     for (const auto& database : stream.plan().databases) scans_.emplace_back(*this, database.db);
+    if (stream.plan().has_indexes)
+        graph_steps_ = search::save_graphs(keyspace, [this](Bytes chunk) { tape_.add_graph_chunk(chunk); });
 }
 
 Recorder::~Recorder() {
@@ -77,7 +81,12 @@ bool Recorder::step() {
         shared_bytes_ -= shared_.front().pinned_value().text.size();
         shared_.pop_front();
     }
-    if (current_.empty() && !(urgent_.empty() && queued_.empty())) {
+    if (!graph_steps_.has_ended()) {
+        if (stream_.queued_bytes() >= read_ahead_bytes_) return false;
+        if (graph_steps_.step()) return true;
+        tape_.flush();
+        append_side_tape();
+    } else if (current_.empty() && !(urgent_.empty() && queued_.empty())) {
         if (urgent_.empty() && stream_.queued_bytes() >= read_ahead_bytes_) return false;
         begin_next_pinned();
     } else if (!current_.empty()) {
@@ -99,7 +108,7 @@ bool Recorder::step() {
 }
 
 void Recorder::visit(DatabaseScan& from, std::span<const Entry* const> entries) {
-    TapeWriter& out = current_.empty() ? tape_ : side_tape_;
+    TapeWriter& out = free_tape();
     const std::uint64_t enough_bytes = out.recorded_bytes() + kLargeValueBytes;
     for (const Entry* const entry : entries) {
         Result<rdb::SavedKey> key = rdb::describe_key(stream_.plan(), keyspace_, from.index, *entry);
@@ -123,7 +132,7 @@ void Recorder::visit(DatabaseScan& from, std::span<const Entry* const> entries) 
 }
 
 void Recorder::record_whole(const rdb::SavedKey& key, const ValueRef& value) {
-    TapeWriter& out = current_.empty() ? tape_ : side_tape_;
+    TapeWriter& out = free_tape();
     out.begin_key(key);
     type_ops(value.type).save(value, key.header.tag, out).finish();
     out.end_value();
@@ -173,6 +182,11 @@ void Recorder::end_current() {
         shared_.splice(shared_.end(), current_);
     }
     current_.clear();
+    append_side_tape();
+}
+
+void Recorder::append_side_tape() {
+    side_tape_.flush();
     for (TapeChunk& chunk : std::exchange(side_chunks_, {})) stream_.push(std::move(chunk));
     side_bytes_ = 0;
 }

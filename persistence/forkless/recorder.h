@@ -6,6 +6,7 @@
 //                                         `─ large value: pin ─> in steps ─^
 //
 // A value must be contiguous on the tape. While a large one is being recorded, small ones go to a side tape, which follows it.
+// So they do while the graphs of search indexes are recorded, which must precede all keys.
 //
 // Invariants:
 //   1. Each key of the moment is recorded once, or is pinned until it is.
@@ -88,6 +89,8 @@ class Recorder {
     void finish(PinnedKey& pinned);
     void begin_next_pinned();
     void end_current();
+    void append_side_tape();
+    [[nodiscard]] TapeWriter& free_tape() { return current_.empty() && graph_steps_.has_ended() ? tape_ : side_tape_; }
 
     Keyspace& keyspace_;
     TapeStream& stream_;
@@ -107,6 +110,7 @@ class Recorder {
     PinnedKeys current_;  // at most one
     PinnedKeys shared_;   // large strings that the sink has yet to read
     Steps current_steps_;
+    Steps graph_steps_;
     bool has_ended_ = false;
 };
 

@@ -13,6 +13,7 @@
 #include "datatypes/extension/module_format.h"
 #include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/value_loader.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
@@ -152,6 +153,12 @@ Status SnapshotLoader::read_aux() {
     KEEL_TRY(const Bytes value, in_.string());
     if (name == stream::kActiveTimesField) {
         active_times_.assign(value);
+        return {};
+    }
+    if (search::is_index_field(name)) {
+        if (options_.witness == nullptr)
+            return search::load_index_field(keyspace_, name, value, settings_.cluster_enabled);
+        options_.witness->on_index_field(name, value);
         return {};
     }
     has_place_ = has_place_ || name == "repl-id";

@@ -12,6 +12,7 @@
 #include "datatypes/core/active_times.h"
 #include "datatypes/core/newest_part.h"
 #include "datatypes/keyspace/namespace.h"
+#include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/cold_keys.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -73,6 +74,14 @@ Result<RdbTag> tag_of_entry(const Entry& entry, const RdbDialect& dialect) {
     return RdbTag::string;
 }
 
+Status pass_graphs(const Keyspace& keyspace, const std::function<Status(Bytes)>& sink) {
+    Status status;
+    Steps steps = search::save_graphs(keyspace, [&](Bytes chunk) { status = sink(chunk); });
+    while (steps.step() && status) {
+    }
+    return status;
+}
+
 }  // namespace
 
 RdbDialect dialect_for(Snapshot::CompatibleWith form, const Keyspace& keyspace) {
@@ -116,6 +125,12 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
                       .options = {.squeeze = settings.compression, .checksum = settings.checksum},
                       .key_delay_us = settings.key_save_delay_us};
     if (!content.as_payloads) plan.dialect = dialect_for(form, content.keyspace);
+    if (!content.without_keys && !content.slots) {
+        for (std::string& definition : search::save_definitions(content.keyspace)) {
+            plan.facts.emplace_back(search::kIndexField, std::move(definition));
+            plan.has_indexes = true;
+        }
+    }
     for (int i = 0; i < content.keyspace.count() && !content.without_keys; ++i) {
         const Database& db = content.keyspace.db(i);
         if (const std::uint64_t keys = count_keys(db, content.slots); keys != 0)
@@ -156,6 +171,7 @@ Status KeyspaceStream::each_key(KeyVisitor visit) {
             std::this_thread::sleep_for(std::chrono::microseconds{delay_us});
         return {};
     };
+    KEEL_TRY(plan().has_indexes ? pass_graphs(keyspace_, graph_sink) : Status{});
     for (const SnapshotPlan::DatabaseSize& database : plan().databases) {
         Status status;
         std::size_t cold_keys = 0;

@@ -103,7 +103,7 @@ class SnapshotStream {
     // Runs `publish`, which replaces a file, unless the snapshot was cancelled. A cancellation waits until it returns.
     virtual Status commit(absl::FunctionRef<Status()> publish) { return publish(); }
 
-    // each_key() passes it the chunks of the vector indexes' graphs, before or between the keys.
+    // each_key() passes it the chunks of the vector indexes' graphs, before the keys.
     std::function<Status(Bytes chunk)> graph_sink = [](Bytes) { return Status{}; };
 
   private:

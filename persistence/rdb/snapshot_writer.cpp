@@ -6,6 +6,7 @@
 #include <unordered_map>
 
 #include "datatypes/core/active_times.h"
+#include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/format.h"
 
 namespace keel::rdb {
@@ -27,6 +28,13 @@ class SnapshotWriter {
             put(Opcode::function2);
             out_.string(code);
         }
+        stream_.graph_sink = [this](Bytes chunk) {
+            put(Opcode::aux);
+            out_.string(search::kGraphField);
+            out_.length(chunk.size());  // links hardly compress
+            out_.raw(chunk);
+            return out_.status() ? Status{} : Status{out_.status().error()};
+        };
         KEEL_TRY(stream_.each_key([this](const SavedKey& key, SnapshotStream::SaveValue save_value) {
             write_key(key);
             save_value(out_);

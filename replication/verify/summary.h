@@ -25,6 +25,8 @@ namespace keel::repl::verify {
 
 // Function libraries are compared like the keys of this database.
 inline constexpr int kLibraryDb = -1;
+// A search index is there too, as "~DATABASE NAME". That sorts after the name of any library.
+inline constexpr char kIndexMark = '~';
 
 struct KeyName {
     int db = 0;

@@ -11,6 +11,7 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/list/families.h"
+#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/debug/digest.h"
@@ -57,6 +58,7 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
         {"HTSTATS-KEY", 1, 2, &C::table_stats_of_key, "<key> [full]", "Figures of a value's table."},
         {"NAMESPACES", 0, 0, &C::check_namespaces, "",
          "Compares the counts and indexes of the namespaces with their keys."},
+        {"SEARCH-INDEXES", 0, 0, &C::search_indexes, "", "Returns the definitions of all indexes, as in a snapshot."},
         {"KEY-DIGESTS", 0, 0, &C::key_digests, "", "Compares the digests of debug-key-digests with the keyspace."},
         {"LEAK", 1, 1, &C::leak, "<text>", "Forgets to free a copy of the text."},
         {"LOADAOF", 0, 0, &C::load_log, "",
@@ -288,6 +290,14 @@ Status DebugCommands::tier_fault(Context& cx) {
 // DIGEST
 Status DebugCommands::digest(Context& cx) {
     cx.reply().simple(digest_of(cx.keyspace).hex());
+    return {};
+}
+
+// SEARCH-INDEXES, which keel-backup sends to its temporary server
+Status DebugCommands::search_indexes(Context& cx) {
+    const std::vector<std::string> definitions = search::save_definitions(server_.keyspace);
+    cx.reply().array(definitions.size());
+    for (const Bytes definition : definitions) cx.reply().bulk(definition);
     return {};
 }
 

@@ -38,6 +38,7 @@ class DebugCommands {
     Status populate(Context& cx);
     Status digest(Context& cx);
     Status digest_value(Context& cx);
+    Status search_indexes(Context& cx);
     Status key_digests(Context& cx);
     Status check_namespaces(Context& cx);
     Status table_stats(Context& cx);

@@ -22,8 +22,10 @@ void reply_verified_replica(Reply& reply, const repl::verify::Coordinator::Targe
     const repl::verify::Comparison& comparison = target.comparison;
     const auto& names = comparison.keys();
     const auto first_key = names.lower_bound({0, ""});  // libraries sort before the keys
-    const auto libraries = static_cast<std::size_t>(std::distance(names.begin(), first_key));
-    reply.map(6);
+    const auto first_index = names.lower_bound({repl::verify::kLibraryDb, {repl::verify::kIndexMark}});
+    const auto libraries = static_cast<std::size_t>(std::distance(names.begin(), first_index));
+    const auto indexes = static_cast<std::size_t>(std::distance(first_index, first_key));
+    reply.map(7);
     reply.bulk("address");
     reply.bulk(target.peer.address);
     reply.bulk("status");
@@ -31,11 +33,14 @@ void reply_verified_replica(Reply& reply, const repl::verify::Coordinator::Targe
     reply.bulk("reason");
     reply.bulk(comparison.reason());
     reply.bulk("keys");
-    reply.array(names.size() - libraries);
+    reply.array(names.size() - libraries - indexes);
     std::for_each(first_key, names.end(), [&reply](const repl::verify::KeyName& key) { reply_key_name(reply, key); });
     reply.bulk("libraries");
     reply.array(libraries);
-    std::for_each(names.begin(), first_key, [&reply](const repl::verify::KeyName& key) { reply.bulk(key.name); });
+    std::for_each(names.begin(), first_index, [&reply](const repl::verify::KeyName& key) { reply.bulk(key.name); });
+    reply.bulk("indexes");
+    reply.array(indexes);
+    for (auto index = first_index; index != first_key; ++index) reply.bulk(Bytes{index->name}.substr(1));
     reply.bulk("truncated");
     reply.integer(comparison.is_truncated() ? 1 : 0);
 }

@@ -5,6 +5,7 @@
 #include <openssl/sha.h>
 
 #include "datatypes/cold/store.h"
+#include "datatypes/search/saved_indexes.h"
 
 namespace keel {
 
@@ -80,6 +81,7 @@ Digest digest_of(const Keyspace& keyspace) {
             all.add(key.bytes());
         });
     }
+    for (const std::string& definition : search::save_definitions(keyspace)) all.add(definition);
     return all;
 }
 

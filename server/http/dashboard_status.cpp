@@ -69,10 +69,10 @@ void write_info_member(Bytes name, Bytes value, JsonWriter& json) {
         json.member(name, value);
 }
 
-// Writes the fields of INFO tier as JSON members, without their prefix.
-class TierMembers final : public MetricSink {
+// Writes the fields of an INFO section as JSON members, without their prefix.
+class SectionMembers final : public MetricSink {
   public:
-    explicit TierMembers(JsonWriter& json) : MetricSink(true), json_(json) {}
+    explicit SectionMembers(JsonWriter& json) : MetricSink(true), json_(json) {}
 
   private:
     void add_line(Bytes name, Bytes value) override {
@@ -84,8 +84,13 @@ class TierMembers final : public MetricSink {
 
 void write_tier(const Server& server, JsonWriter& json) {
     if (!server.tier) return json.null();
-    TierMembers members{json};
+    SectionMembers members{json};
     json.object([&] { info::tiers(server, members); });
+}
+
+void write_search(const Server& server, JsonWriter& json) {
+    SectionMembers members{json};
+    json.object([&] { info::search_indexes(server, members); });
 }
 
 // Writes each line of INFO namespaces, "namespace_NAME:field=value,...", as a JSON object.
@@ -230,6 +235,7 @@ std::string dashboard_status(const Server& server, const acl::User& user) {
         json.key("server").object([&] { write_identity(server, json); });
         write_totals(server, json);
         json.key("namespaces").array([&] { write_namespace_rows(server, json); });
+        write_search(server, json.key("search"));
         write_tier(server, json.key("tier"));
         json.key("stores").array([&] { write_store_rows(server, json); });
         write_latency(server, json.key("latency"));

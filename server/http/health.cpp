@@ -19,6 +19,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/info/info.h"
 #include "server/script/scripting.h"
+#include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 #include "server/stores/backing_stores.h"
@@ -130,6 +131,14 @@ void check_memory(const Server& server, Problems& out) {
                      human_bytes(limit), has_namespaces ? " and cannot be evicted" : ""),
          has_namespaces ? "Raise maxmemory or delete keys. INFO namespaces has each one's size and policy."
                         : "Raise maxmemory or delete keys. For a cache, set a maxmemory-policy that evicts."});
+}
+
+void check_search_indexes(const Server& server, Problems& out) {
+    const std::size_t count = server.search->unsupported_count();
+    if (count == 0) return;
+    out.push_back({"unsupported_indexes", kWarning,
+                   fmt::format("{} of the loaded search indexes cannot be used.", count),
+                   "The log has their names and the reasons. Create them again, or remove them with FT.DROPINDEX."});
 }
 
 void check_namespace_limits(const Server& server, Problems& out) {
@@ -383,6 +392,7 @@ std::vector<Problem> current_problems(const Server& server) {
         else
             check_memory(server, problems);
         check_namespace_limits(server, problems);
+        check_search_indexes(server, problems);
         check_evictable_writes(server, problems);
         if (server.tier) check_tier_disk(server.tier->figures(), problems);
         if (server.stores) check_stores(server.stores->all(), problems);

@@ -32,6 +32,7 @@ constexpr Section kSections[] = {
     {"tier", "Tier", Shown::if_all, info::tiers},
     {"stores", "Stores", Shown::if_all, info::backing_stores},
     {"namespaces", "Namespaces", Shown::if_all, info::namespaces},
+    {"search", "Search", Shown::if_all, info::search_indexes},
     {"persistence", "Persistence", Shown::usually, info::persistence},
     {"threads", "Threads", Shown::if_all, info::threads},
     {"stats", "Stats", Shown::usually, info::stats, true},

@@ -7,6 +7,7 @@
 
 #include "conf/settings/process.h"
 #include "datatypes/keyspace/feed_keys.h"
+#include "datatypes/search/indexed_keys.h"
 #include "datatypes/stream/lookup.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
@@ -29,6 +30,11 @@ Error refuse_key_migration(const NamespaceSettings& space) {
         "ERR namespace '{}' has a feed, so its keys cannot move one by one. Use CLUSTER MIGRATESLOTS", space.name)};
 }
 
+Error refuse_local_write(const NamespaceSettings& space) {
+    return Error{
+        fmt::format("ERR namespace '{}' has a feed, so a script may change it only with redis.REPL_ALL", space.name)};
+}
+
 }  // namespace
 
 bool FeedGuard::admits_at_once(int db, const Call& call) {
@@ -45,15 +51,15 @@ Status FeedGuard::check(Footprint& footprint) {
     for (const Footprint::Step& step : footprint.steps()) {
         if (has(step.flags, Flag::runs_script)) continue;  // its commands are checked one by one
         KEEL_TRY(step.keys.empty() ? check_administration(step) : check_keys(step));
+        if (has(step.flags, Flag::uses_index) && has(step.flags, Flag::write)) {
+            KEEL_TRY(check_index(step));
+        }
     }
     if (!has(flags, Flag::write)) return {};
     for (const Footprint::WrittenKey& key : footprint.written_keys()) {
         const NamespaceSettings* const space = namespace_with_feed(deps_.keyspace.db(key.db), key.name);
         if (space == nullptr) continue;
-        if (deps_.stream.propagation() != Propagation::all) {
-            return Error{fmt::format(
-                "ERR namespace '{}' has a feed, so a script may change it only with redis.REPL_ALL", space->name)};
-        }
+        if (deps_.stream.propagation() != Propagation::all) return refuse_local_write(*space);
         if (!is_feed_key(*space, key.name)) {
             KEEL_TRY(check_stream(*space, key.name));
         }
@@ -81,6 +87,18 @@ Status FeedGuard::check_administration(const Footprint::Step& step) const {
             fmt::format("ERR namespace '{}' has a feed, which a flush would delete without events. Delete the keys, or "
                         "set import-mode",
                         space.name)};
+    }
+    return {};
+}
+
+// Dropping an index can delete its documents.
+Status FeedGuard::check_index(const Footprint::Step& step) {
+    for (const NamespaceSettings& space : deps_.settings.namespaces.all) {
+        if (!space.has_feed() || space.db != step.db) continue;
+        if (!search::may_reach_prefix(deps_.keyspace, step.db, *step.call->command, step.call->words, space.prefix))
+            continue;
+        if (deps_.stream.propagation() != Propagation::all) return refuse_local_write(space);
+        KEEL_TRY(check_stream(space, space.prefix));
     }
     return {};
 }

@@ -28,6 +28,7 @@ class FeedGuard {
 
   private:
     [[nodiscard]] Status check_administration(const Footprint::Step& step) const;
+    [[nodiscard]] Status check_index(const Footprint::Step& step);
     [[nodiscard]] Status check_keys(const Footprint::Step& step) const;
     [[nodiscard]] Status check_key(const Command& command, int db, Bytes key) const;
     [[nodiscard]] Status check_stream(const NamespaceSettings& space, Bytes key);

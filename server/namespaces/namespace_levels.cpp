@@ -5,6 +5,7 @@
 
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/keyspace/namespaces.h"
+#include "datatypes/search/indexed_keys.h"
 
 namespace keel {
 
@@ -13,6 +14,17 @@ namespace {
 ConsistencyLevel level_of_named_namespace(const Namespaces& spaces, const Call& call) {
     const Namespace* const space = spaces.find(call.words[1]);
     return space == nullptr ? ConsistencyLevel::eventual : space->settings().level;
+}
+
+ConsistencyLevel level_of_index(const Keyspace& keyspace, const Footprint::Step& step) {
+    ConsistencyLevel level = ConsistencyLevel::eventual;
+    for (const auto& space : keyspace.namespaces()->named()) {
+        const NamespaceSettings& settings = space->settings();
+        if (settings.db == step.db && settings.level > level &&
+            search::may_reach_prefix(keyspace, step.db, *step.call->command, step.call->words, settings.prefix))
+            level = settings.level;
+    }
+    return level;
 }
 
 }  // namespace
@@ -63,7 +75,10 @@ ConsistencyLevel NamespaceLevels::required(Footprint& footprint, Keys keys) cons
     for (const Footprint::Step& step : footprint.steps()) {
         if (has(step.flags, Flag::flushes)) level = std::max(level, of_flush(step));
         // The reads of a transaction got their level when they were queued.
-        if (keys == Keys::written || step.call != &footprint.call()) continue;
+        const bool counts_reads = keys == Keys::all && step.call == &footprint.call();
+        if (has(step.flags, Flag::uses_index) && (counts_reads || has(step.flags, Flag::write)))
+            level = std::max(level, level_of_index(keyspace_, step));
+        if (!counts_reads) continue;
         if (has(step.flags, Flag::reads_namespace))
             level = std::max(level, level_of_named_namespace(*keyspace_.namespaces(), *step.call));
         for (const KeyPosition& position : step.keys) {

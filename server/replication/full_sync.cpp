@@ -6,6 +6,7 @@
 #include "conf/settings/aof.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "server/core/role.h"
@@ -52,7 +53,7 @@ void FullSync::stop() {
 }
 
 bool FullSync::has_data() const {
-    if (!deps_.scripting.libraries.all().empty()) return true;
+    if (!deps_.scripting.libraries.all().empty() || search::has_definitions(deps_.keyspace)) return true;
     for (int i = 0; i < deps_.keyspace.count(); ++i) {
         if (deps_.keyspace.db(i).size() > 0) return true;
     }

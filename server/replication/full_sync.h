@@ -52,7 +52,7 @@ class FullSync {
     // Ends the child process and removes the received file.
     void stop();
 
-    // Whether memory holds any key or function library.
+    // Whether memory holds any key, function library or search index.
     [[nodiscard]] bool has_data() const;
 
   private:

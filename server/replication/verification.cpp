@@ -8,6 +8,7 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/replication.h"
 #include "datatypes/digest/digest_scan.h"
+#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
 #include "protocol/base/slice_pacer.h"
 #include "protocol/resp/request_writer.h"
@@ -33,15 +34,20 @@ constexpr ErrorText kVerifyInProgress{"ERR A check is already in progress. See V
 
 }  // namespace
 
-// Scans the keys and the function libraries.
+// Scans the keys, the function libraries and the definitions of search indexes.
 class DatasetScanner final : public repl::verify::Scanner {
   public:
     explicit DatasetScanner(const ReplicationDependencies& deps) : deps_(deps) {}
 
     void begin_scan(std::uint64_t salt, repl::verify::Summary& summary) override {
-        for (const auto& [name, library] : deps_.scripting.libraries.all()) {
+        const auto add_definition = [&](Bytes name, Bytes content) {
             const std::uint64_t name_hash = salted_name_hash(salt, repl::verify::kLibraryDb, name);
-            summary.add({repl::verify::kLibraryDb, name, name_hash, HashChain{name_hash}.add(library->code).value()});
+            summary.add({repl::verify::kLibraryDb, name, name_hash, HashChain{name_hash}.add(content).value()});
+        };
+        for (const auto& [name, library] : deps_.scripting.libraries.all()) add_definition(name, library->code);
+        for (const std::string& definition : search::save_definitions(deps_.keyspace)) {
+            const search::SavedIndex index = search::SavedIndex::parse(definition);
+            add_definition(fmt::format("{}{} {}", repl::verify::kIndexMark, index.db, index.name), definition);
         }
         scan_.emplace(deps_.keyspace, salt, summary);
     }

@@ -238,10 +238,11 @@ void SlicedReplies::enqueue_interleaved(std::unique_ptr<Job> job) {
 
 // The first job runs until it ends, waits or has used the rest of the slice.
 void SlicedReplies::continue_interleaved() {
-    if (!waiting_.empty() && server_.clock.steady_us() >= poll_us_) {
+    const auto resume_waiting = [this] {
         std::ranges::move(waiting_, std::back_inserter(interleaved_));
         waiting_.clear();
-    }
+    };
+    if (!waiting_.empty() && server_.clock.steady_us() >= poll_us_) resume_waiting();
     if (interleaved_.empty()) return;
     const auto end_turn = [this] {
         Job& job = *interleaved_.front();
@@ -254,7 +255,7 @@ void SlicedReplies::continue_interleaved() {
         is_in_turn = has_more && !interleaved_.front()->is_waiting();
         if (!has_more) {
             send_reply(*take(interleaved_, interleaved_.begin()));
-            wake_waiting();
+            resume_waiting();  // before a new query can freeze the index again
         } else if (!is_in_turn) {
             end_turn();
         }

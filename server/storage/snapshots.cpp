@@ -11,6 +11,8 @@
 #include "conf/settings/snapshot.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/search/saved_indexes.h"
+#include "persistence/rdb/format.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "persistence/snapshot_source.h"
 #include "protocol/base/log.h"
@@ -25,7 +27,6 @@
 #include "server/script/scripting.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
-#include "persistence/rdb/format.h"
 #include "server/storage/dependencies.h"
 #include "server/storage/ledger_replay.h"
 #include "server/storage/replication_hooks.h"
@@ -253,11 +254,16 @@ Status Snapshots::begin_loading(const std::string& received) {
 Status Snapshots::try_received(const std::string& received) {
     struct Databases final : rdb::Witness {
         explicit Databases(int count) : there(count) {}
-        Status on_key(const rdb::StoredKey& key) override {
-            if (key.db < there) return {};
-            return Error{fmt::format("it has a database {}, and `databases` allows {} here", key.db, there)};
+        Status on_key(const rdb::StoredKey& key) override { return check(key.db); }
+        void on_index_field(Bytes name, Bytes value) override {
+            if (name == search::kIndexField) max_index_db = std::max(max_index_db, search::SavedIndex::parse(value).db);
+        }
+        [[nodiscard]] Status check(std::int64_t db) const {
+            if (db < there) return {};
+            return Error{fmt::format("it has a database {}, and `databases` allows {} here", db, there)};
         }
         int there;
+        std::uint32_t max_index_db = 0;
     };
     Databases witness{deps_.keyspace.count()};
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, received));
@@ -275,7 +281,7 @@ Status Snapshots::try_received(const std::string& received) {
     for (bool done = false; !done;) {
         KEEL_TRY(done, loader.step(1 << 20));
     }
-    return {};
+    return witness.check(witness.max_index_db);
 }
 
 Result<bool> Snapshots::load_some() {

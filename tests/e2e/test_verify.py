@@ -151,7 +151,7 @@ def test_every_kind_of_difference_is_found_and_repaired(start, encodings):
     plant(server, replica, *[text.replace("@", key) for key, _, change in DIFFERENCES for text in change], "MOVE moved 3",
           *[on_key(WRITES[kind], "large-" + kind) for kind in KINDS], ["SET", b"\0 \r\n", 1], library("a", 2), library("b", 1))
     names = [key for key, _, _ in DIFFERENCES] + ["large-" + kind for kind in KINDS] + ["moved", "\0 \r\n"]
-    expected = {"address": "127.0.0.1:%d" % replica.port, "reason": "", "libraries": [b"a", b"b"], "truncated": 0,
+    expected = {"address": "127.0.0.1:%d" % replica.port, "reason": "", "libraries": [b"a", b"b"], "indexes": [], "truncated": 0,
                 "keys": [[0, name.encode()] for name in sorted(names)] + [[3, b"moved"]]}
     for options, verdict, gauge in [([], "different", "1"), (["REPAIR"], "repaired", "0")]:
         found, other = check(server, *options)

@@ -9,9 +9,11 @@
 #include <cstdint>
 #include <string>
 
+#include "datatypes/search/index/catalog.h"
 #include "persistence/rdb/snapshot_loader.h"
 #include "persistence/rdb/snapshot_writer.h"
 #include "protocol/base/check.h"
+#include "protocol/base/log.h"
 #include "tests/fuzz/keyspace_fixture.h"
 #include "tests/support/string_sink.h"
 
@@ -57,8 +59,13 @@ bool load(fuzz::KeyspaceFixture& keel, Bytes file, std::size_t at_once) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     if (size < 1) return 0;
     static fuzz::KeyspaceFixture keel;
+    static LazyFree lazy_free{nullptr};
+    static search::Catalog indexes{keel.keyspace, lazy_free};
+    log_level(LogLevel::nothing);
     keel.keyspace.due_keys = DueKeys::show;
     if (!load(keel, {reinterpret_cast<const char*>(data) + 1, size - 1}, data[0] + std::size_t{1})) return 0;
+    while (indexes.step() == search::Progress::working) {  // applies the links of saved graphs
+    }
     const std::string before = digest_of(keel.keyspace).hex();
     test::StringSink out;
     KeyspaceStream stream{{keel.keyspace, keel.settings}};

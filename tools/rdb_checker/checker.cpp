@@ -226,6 +226,8 @@ void Checker::say_summary() {
         say("[info] {} bytes of the module '{}', which keel leaves out", bytes, module);
     for (const auto& library : inventory_.libraries())
         say("[info] library of functions {}, {} bytes", quoted(library.name), library.bytes);
+    for (const auto& [index, bytes] : inventory_.indexes())
+        say("[info] search index {} of database {}, {} bytes of graphs", quoted(index.second), index.first, bytes);
     if (total.keys == 0) return;
     say("\n{:<8} {:>12} {:>12} {:>14} {:>15}", "database", "keys", "expiring", "elements", "bytes");
     for (const auto& [db, sum] : inventory_.databases())
@@ -271,6 +273,12 @@ void Checker::say_json() {
         libraries.push_back(fmt::format(R"({{"name": {}, "bytes": {}}})", json_text(library.name), library.bytes));
     }
     out += fmt::format("  \"functions\": {},\n", json_list(libraries));
+    std::vector<std::string> indexes;
+    for (const auto& [index, bytes] : inventory_.indexes()) {
+        indexes.push_back(fmt::format(R"({{"database": {}, "name": {}, "graph_bytes": {}}})", index.first,
+                                      json_text(index.second), bytes));
+    }
+    out += fmt::format("  \"indexes\": {},\n", json_list(indexes));
     out += fmt::format("  {}, \"expired\": {}, \"empty\": {},\n", json_sum(inventory_.total()), inventory_.expired(),
                        empty_);
     out += json_sums() + json_biggest() + "}\n";

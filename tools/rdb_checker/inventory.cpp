@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "datatypes/encodings/hash.h"
+#include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/format.h"
 
 namespace keel::check_rdb {
@@ -107,6 +108,11 @@ void Inventory::note_big(const rdb::StoredKey& key, Bytes encoding, std::uint64_
 Status Inventory::add_library(Bytes code) {
     libraries_.push_back({library_name(code), code.size()});
     return {};
+}
+
+void Inventory::on_index_field(Bytes name, Bytes value) {
+    const search::SavedIndex index = search::SavedIndex::parse(value);
+    indexes_[{index.db, std::string{index.name}}] += name == search::kGraphField ? value.size() : 0;
 }
 
 Sum Inventory::total() const {

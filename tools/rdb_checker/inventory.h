@@ -46,6 +46,8 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
         std::string name;  // empty: its first line does not say
         std::uint64_t bytes;
     };
+    // The bytes of the graphs, by database and index name.
+    using Indexes = std::map<std::pair<std::uint32_t, std::string>, std::uint64_t>;
 
     // Keeps the `biggest` biggest keys; what was due by `now` counts as expired.
     Inventory(std::size_t biggest, UnixMs now) : most_(biggest), now_(now) {}
@@ -53,6 +55,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     // An error: the key is the one before it.
     Status on_key(const rdb::StoredKey& key) override;
     Status add_library(Bytes code) override;
+    void on_index_field(Bytes name, Bytes value) override;
 
     [[nodiscard]] Sum total() const;
     [[nodiscard]] std::uint64_t expired() const { return expired_; }
@@ -60,6 +63,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     // By type and encoding.
     [[nodiscard]] const std::map<std::pair<Type, Bytes>, Sum>& kinds() const { return kinds_; }
     [[nodiscard]] const std::vector<Library>& libraries() const { return libraries_; }
+    [[nodiscard]] const Indexes& indexes() const { return indexes_; }
     // The biggest first. Ends the gathering.
     [[nodiscard]] const std::vector<BigKey>& biggest();
 
@@ -81,6 +85,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     std::map<int, Sum> databases_;
     std::map<std::pair<Type, Bytes>, Sum> kinds_;
     std::vector<Library> libraries_;
+    Indexes indexes_;
     std::vector<BigKey> biggest_;  // a heap: the smallest is in front
     std::vector<Seen> seen_;
     std::string last_name_;  // of seen_.back()

@@ -16,14 +16,20 @@ inline constexpr Metric kSearch[] = {
     gauge("search_used_memory_indexes", "keel_search_index_bytes"),
     describe("Indexes that are scanning the existing keys. Their queries wait"),
     gauge("search_building_indexes", "keel_search_building_indexes"),
+    describe("Changed keys that are not yet indexed. Queries wait for them"),
+    gauge("search_pending_keys", "keel_search_pending_keys"),
     describe("Vectors that are not yet linked into a graph. Queries scan them"),
     gauge("search_pending_vectors", "keel_search_pending_vectors"),
     describe("How often the existing indexes have excluded a key because of an invalid value"),
     gauge("search_indexing_failures", "keel_search_indexing_failures"),
-    describe("Queries that are running in slices or waiting for an index"),
-    gauge("search_running_queries", "keel_search_running_queries"),
+    describe("Queries; those that reached their timeout; how often a write made one start again"),
+    counter("search_total_queries", "keel_search_queries_total"),
+    counter("search_query_timeouts", "keel_search_query_timeouts_total"),
+    counter("search_query_restarts", "keel_search_query_restarts_total"),
     describe("Loaded definitions that this server cannot use. They are saved again; the log has the reasons"),
     gauge("search_unsupported_indexes", "keel_search_unsupported_indexes"),
+    describe("Queries that are running in slices or waiting for an index"),
+    gauge("search_running_queries", "keel_search_running_queries"),
 };
 
 }  // namespace keel::catalog

@@ -41,6 +41,11 @@ void CopyReport::add_rejected(Bytes key, Bytes error) {
         fmt::print(stderr, "Cannot restore key {}: {}\n", printable_key(key), single_line(error));
 }
 
+void CopyReport::add_rejected_index(Bytes name, Bytes error) {
+    if (++rejected_indexes_ <= kMaxPrintedKeys)
+        fmt::print(stderr, "Cannot restore search index {}: {}\n", printable_key(name), single_line(error));
+}
+
 void CopyReport::print() const {
     fmt::print("Keys {}: {}\n", is_dry_run_ ? "to restore" : "restored", restored_);
     if (kept_ > 0) fmt::print("Existing keys kept: {} (--replace overwrites them)\n", kept_);
@@ -49,6 +54,7 @@ void CopyReport::print() const {
     if (unsaved_ > 0) fmt::print("Unsaved writes of backing stores skipped: {}\n", unsaved_);
     if (!libraries_.empty())
         fmt::print("Function libraries {}: {}\n", is_dry_run_ ? "in that state" : "restored", libraries_.size());
+    if (indexes_ > 0) fmt::print("Search indexes {}: {}\n", is_dry_run_ ? "in that state" : "restored", indexes_);
     if (markers_ > 0)
         fmt::print(stderr, "Note: {} of the keys mark unsaved writes of a backing store that the destination lacks\n",
                    markers_);
@@ -56,6 +62,7 @@ void CopyReport::print() const {
 
 Status CopyReport::check_complete() const {
     if (rejected_ > 0) return Error{fmt::format("the destination rejected {} keys", rejected_)};
+    if (rejected_indexes_ > 0) return Error{fmt::format("{} search indexes were not restored", rejected_indexes_)};
     if (unsaved_ == 0) return {};
     return Error{fmt::format(
         "that state has {} unsaved writes of backing stores. They were skipped, because the database may have them, or "

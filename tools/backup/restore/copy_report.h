@@ -22,6 +22,8 @@ class CopyReport {
     void add_backed(Bytes key, bool has_ttl);
     void add_rejected(Bytes key, Bytes error);
     void add_library(std::string name) { libraries_.insert(std::move(name)); }
+    void add_index() { ++indexes_; }
+    void add_rejected_index(Bytes name, Bytes error);
 
     void print() const;
     [[nodiscard]] bool has_keys() const { return restored_ + kept_ + replaced_ + cached_ > 0; }
@@ -36,6 +38,8 @@ class CopyReport {
     std::int64_t cached_ = 0;
     std::int64_t unsaved_ = 0;
     std::int64_t rejected_ = 0;
+    std::int64_t indexes_ = 0;
+    std::int64_t rejected_indexes_ = 0;
     std::set<std::string> libraries_;
 };
 

@@ -5,6 +5,7 @@
 
 #include "tools/backup/requests.h"
 #include "tools/backup/restore/catch_up.h"
+#include "tools/backup/restore/index_copier.h"
 #include "tools/backup/restore/key_copier.h"
 #include "tools/backup/restore/loaded_shard.h"
 #include "tools/backup/restore/restore.h"
@@ -31,7 +32,9 @@ Status copy_shard(const Options& options, const ShardPlan& plan, LoadedShard& sh
         KEEL_TRY(shard.scan(database, key_count, copy));
         KEEL_TRY(copier.finish());
     }
-    return only_database < 0 && !options.pattern ? copier.copy_libraries() : Status{};
+    if (options.pattern) return {};
+    KEEL_TRY(copy_indexes(options, only_database, source, destination, report));
+    return only_database < 0 ? copier.copy_libraries() : Status{};
 }
 
 void warn_about_evictions(const Result<std::int64_t>& evicted) {

@@ -84,7 +84,8 @@ Status ScratchServer::load() {
 std::vector<std::string> ScratchServer::command_line(int databases) const {
     constexpr Bytes kSettings =
         "--port 0 --unixsocket socket --appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0 "
-        "--aof-load-truncated no --propagation-error-behavior panic --proto-max-bulk-len 1024gb --loglevel warning";
+        "--aof-load-truncated no --propagation-error-behavior panic --proto-max-bulk-len 1024gb --loglevel warning "
+        "--enable-debug-command local";
     std::vector<std::string> arguments{program_, "--save", "", "--databases", std::to_string(databases)};
     for (const Bytes word : client::split(kSettings, " ")) arguments.emplace_back(word);
     if (memory_bytes_ == 0) return arguments;

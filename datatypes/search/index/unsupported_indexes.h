@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The definitions from a snapshot that this server cannot use. They are kept, so that the next save does not lose them.
+//
+// Invariant: like indexes, they follow their database through SWAPDB, and a flush drops them.
+#pragma once
+
+#include <map>
+#include <string>
+#include <utility>
+
+#include "datatypes/keyspace/keyspace.h"
+
+namespace keel::search {
+
+class UnsupportedIndexes final : private KeyObserver {
+  public:
+    struct Kept {
+        std::uint8_t version;  // this and the body are those of saved_indexes.h
+        std::string body;
+        std::string reason;
+    };
+    using ByName = std::map<std::pair<const Database*, std::string>, Kept>;
+
+    explicit UnsupportedIndexes(Keyspace& keyspace) : keyspace_(keyspace) {}
+    ~UnsupportedIndexes() { keyspace_.remove_observer(*this); }
+    UnsupportedIndexes(const UnsupportedIndexes&) = delete;
+    UnsupportedIndexes& operator=(const UnsupportedIndexes&) = delete;
+
+    [[nodiscard]] const ByName& all() const { return kept_; }
+
+    void add(const Database& db, Bytes name, Kept kept) {
+        kept_.insert_or_assign({&db, std::string{name}}, std::move(kept));
+        if (std::exchange(is_observing_, true)) return;
+        keyspace_.changes.report(ChangeCause::load);
+        keyspace_.add_observer(*this, {.prefix = "\xff\xff"});  // only for flushes, so any rare prefix will do
+    }
+    // Returns false if there is none.
+    bool remove(const Database& db, Bytes name) { return kept_.erase({&db, std::string{name}}) != 0; }
+
+  private:
+    void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
+                      ChangeCause /*cause*/) override {}
+    void on_reset(const Database& db) override {
+        std::erase_if(kept_, [&db](const auto& one) { return one.first.first == &db; });
+    }
+
+    Keyspace& keyspace_;
+    ByName kept_;
+    bool is_observing_ = false;
+};
+
+}  // namespace keel::search

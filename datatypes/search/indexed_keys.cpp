@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/indexed_keys.h"
+
+#include <fmt/core.h>
+
+#include "conf/settings/stores.h"
+#include "datatypes/cold/store.h"
+#include "datatypes/command/effects.h"
+#include "datatypes/command/registry.h"
+#include "datatypes/search/index/catalog.h"
+
+namespace keel::search {
+
+namespace {
+
+bool overlaps(const Index& index, Bytes prefix) {
+    return std::ranges::any_of(index.prefixes(),
+                               [prefix](Bytes own) { return own.starts_with(prefix) || prefix.starts_with(own); });
+}
+
+// Completing the index instead could exceed maxmemory.
+Result<std::vector<std::string>> scan_for_documents(const Keyspace& keyspace, const Index& index) {
+    std::vector<const Entry*> entries;
+    index.db().each(KeyScope::stored, [&](const Entry& entry) {
+        if (index.covers(entry) && !entry.due(keyspace.now())) entries.push_back(&entry);
+    });
+    std::vector<std::string> keys;
+    Record record;
+    for (const Entry* const entry : entries) {
+        KEEL_TRY(const cold::LoadedValue value, cold::value_of(keyspace, *entry));
+        record.clear(index.definition().fields.size());
+        const Document document{value.get(), keyspace.now()};
+        if (index.schema()->extract(entry->key(), document, record) && record.is_live) keys.emplace_back(entry->key());
+    }
+    return keys;
+}
+
+void propagate_drop(Effects& effects, const Index& index, std::span<const std::string> documents) {
+    constexpr std::size_t kKeysPerCommand = 256;
+    const int db = index.db().index();
+    std::vector<std::string> drop{"FT.DROPINDEX", index.definition().name};
+    if (index.definition().idle_seconds != 0) drop.emplace_back("_FORCEKEEPDOCS");
+    effects.replicate_as(db, std::move(drop));
+    for (std::size_t at = 0; at < documents.size(); at += kKeysPerCommand) {
+        const auto batch = documents.subspan(at, std::min(kKeysPerCommand, documents.size() - at));
+        std::vector<std::string> unlink{"UNLINK"};
+        unlink.insert(unlink.end(), batch.begin(), batch.end());
+        effects.replicate_as(db, std::move(unlink));
+    }
+}
+
+}  // namespace
+
+bool may_reach_prefix(const Keyspace& keyspace, int db, const Command& command, std::span<const Bytes> arguments,
+                      Bytes prefix) {
+    const std::size_t name_at = command.parent() != nullptr ? 2 : 1;
+    if (keyspace.search == nullptr || name_at >= arguments.size()) return false;
+    const std::shared_ptr<Index> index = keyspace.search->find(keyspace.db(db), arguments[name_at]);
+    return index == nullptr || overlaps(*index, prefix);
+}
+
+Status check_deletable(const Index& index, const SettingsView& settings) {
+    for (const StoreSettings& store : settings.stores.all) {
+        if (store.db == index.db().index() && overlaps(index, store.prefix)) {
+            return Error{fmt::format(
+                "ERR the index covers keys of backing store '{}', so its documents cannot be deleted with it",
+                store.name)};
+        }
+    }
+    return {};
+}
+
+Result<std::vector<std::string>> list_documents(Keyspace& keyspace, Index& index) {
+    while (!index.is_current() && !index.is_scanning()) {
+        const Result<Progress> progress = index.catch_up(/*may_scan=*/false, /*blocks=*/true);
+        keyspace.search->schedule(index);
+        if (!progress) return progress.error();
+    }
+    if (index.is_scanning()) return scan_for_documents(keyspace, index);
+    const Contents& contents = index.contents();
+    std::vector<std::string> keys;
+    keys.reserve(contents.size());
+    for (DocId doc = 0; doc < contents.keys().end(); ++doc) {
+        if (contents.live().contains(doc)) keys.emplace_back(contents.keys().name(doc));
+    }
+    return keys;
+}
+
+void drop_with_documents(Keyspace& keyspace, Effects& effects, Index& index, std::span<const std::string> documents) {
+    Database& db = keyspace.db(index.db().index());
+    keyspace.search->drop(index);
+    effects.count(1);
+    for (const std::string& name : documents) {
+        const Key key{name};
+        if (Entry* const entry = db.write(key)) {
+            db.erase(key, entry, /*lazily=*/true);
+            effects.changed(db.index(), effects.keep(name), events::kDel);
+        }
+    }
+    if (effects.heard()) propagate_drop(effects, index, documents);
+}
+
+}  // namespace keel::search

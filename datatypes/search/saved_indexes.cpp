@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/saved_indexes.h"
+
+#include <fmt/core.h>
+
+#include <optional>
+
+#include "datatypes/search/index/catalog.h"
+#include "protocol/base/log.h"
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
+
+namespace keel::search {
+
+namespace {
+
+constexpr std::uint8_t kSavedVersion = 1;
+constexpr Bytes kCreateCommand = "FT.CREATE";
+constexpr Bytes kAliasCommand = "FT.ALIASADD";
+constexpr Bytes kSynonymCommand = "FT.SYNUPDATE";
+
+constexpr ErrorText kCorruptDefinition{"the definition is corrupt"};
+constexpr ErrorText kNewerDefinition{"the definition has the format of a newer release"};
+constexpr ErrorText kDefinitionInCluster{"cluster mode does not support search"};
+
+// ---- Encoding
+
+void append_number(std::string& out, std::size_t number) {
+    char bytes[sizeof(std::uint32_t)];
+    store_le(bytes, static_cast<std::uint32_t>(number));
+    out.append(bytes, sizeof(bytes));
+}
+
+void append_text(std::string& out, Bytes text) {
+    append_number(out, text.size());
+    out += text;
+}
+
+void append_command(std::string& out, Bytes name, const std::vector<std::string>& arguments) {
+    append_number(out, 1 + arguments.size());
+    append_text(out, name);
+    for (const Bytes argument : arguments) append_text(out, argument);
+}
+
+std::string make_envelope(std::uint8_t version, const Database& db, Bytes name) {
+    std::string out(1, static_cast<char>(version));
+    append_number(out, static_cast<std::size_t>(db.index()));
+    append_text(out, name);
+    return out;
+}
+
+std::optional<std::uint32_t> take_number(Bytes& rest) {
+    if (rest.size() < sizeof(std::uint32_t)) return std::nullopt;
+    const auto number = load_le<std::uint32_t>(rest.data());
+    rest.remove_prefix(sizeof(number));
+    return number;
+}
+
+std::optional<Bytes> take_text(Bytes& rest) {
+    const std::optional<std::uint32_t> size = take_number(rest);
+    if (!size || *size > rest.size()) return std::nullopt;
+    return std::exchange(rest, rest.substr(*size)).substr(0, *size);
+}
+
+bool is_expected_command(const std::vector<Bytes>& command, Bytes index, bool is_first) {
+    if (command.size() < 3) return false;
+    if (is_first) return command[0] == kCreateCommand && command[1] == index;
+    if (command[0] == kAliasCommand) return command.size() == 3 && command[2] == index;
+    return command[0] == kSynonymCommand && command[1] == index;
+}
+
+// ---- Saving
+
+std::string encode_index(const Index& index, const std::vector<std::string>& aliases) {
+    const std::string& name = index.definition().name;
+    std::string out = make_envelope(kSavedVersion, index.db(), name);
+    append_command(out, kCreateCommand, index.definition().to_arguments());
+    for (const std::string& alias : aliases) append_command(out, kAliasCommand, {alias, name});
+    // A command for each word keeps the order of its groups.
+    for (const auto& [word, groups] : index.synonyms()) {
+        for (const std::string& group : groups) append_command(out, kSynonymCommand, {name, group, word});
+    }
+    return out;
+}
+
+struct GraphToSave {
+    std::weak_ptr<const Index> index;  // a snapshot must not keep the memory of a dropped one
+    FieldId field;
+    std::string header;  // with the database's number at the snapshot's moment
+};
+
+Steps emit_graphs(std::vector<GraphToSave> graphs, std::function<void(Bytes)> emit) {
+    for (const GraphToSave& graph : graphs) {
+        std::shared_ptr<const void> hold;
+        LinkCursor cursor;
+        while (std::shared_ptr<const Index> index = graph.index.lock()) {
+            hold = index->hold_links();
+            const std::string links = index->save_links(graph.field, cursor);
+            if (links.empty()) break;
+            emit(graph.header + links);
+            index.reset();
+            co_await kEndOfStep;
+        }
+    }
+}
+
+// ---- Loading
+
+Status create_saved_index(Catalog& catalog, const Database& db, const SavedIndex& saved) {
+    KEEL_TRY(const SavedIndex::Commands commands, saved.commands());
+    KEEL_TRY(DefinitionRequest request, parse_create(std::span{commands.front()}.subspan(1)));
+    const std::shared_ptr<Index> index = catalog.create(db, std::move(request.definition), /*scans=*/true);
+    for (const std::vector<Bytes>& command : std::span{commands}.subspan(1)) {
+        if (command[0] == kAliasCommand)
+            catalog.set_alias(db, command[1], index);
+        else
+            index->add_synonyms(command[2], std::span{command}.subspan(3), /*scans=*/true);
+    }
+    return {};
+}
+
+}  // namespace
+
+SavedIndex SavedIndex::parse(Bytes value) {
+    Bytes rest = value.substr(value.empty() ? 0 : 1);
+    const std::optional<std::uint32_t> db = take_number(rest);
+    const std::optional<Bytes> name = take_text(rest);
+    if (!db || !name) return {.body = value};
+    return {.version = static_cast<std::uint8_t>(value.front()), .db = *db, .name = *name, .body = rest};
+}
+
+Result<SavedIndex::Commands> SavedIndex::commands() const {
+    if (version > kSavedVersion) return kNewerDefinition;
+    if (version != kSavedVersion || body.empty()) return kCorruptDefinition;
+    Commands all;
+    for (Bytes rest = body; !rest.empty();) {
+        std::vector<Bytes>& command = all.emplace_back();
+        for (std::uint32_t left = take_number(rest).value_or(0); left > 0; --left) {
+            const std::optional<Bytes> argument = take_text(rest);
+            if (!argument) return kCorruptDefinition;
+            command.push_back(*argument);
+        }
+        if (!is_expected_command(command, name, all.size() == 1)) return kCorruptDefinition;
+    }
+    return all;
+}
+
+bool has_definitions(const Keyspace& keyspace) { return keyspace.search != nullptr && !keyspace.search->is_empty(); }
+
+std::vector<std::string> save_definitions(const Keyspace& keyspace) {
+    if (!has_definitions(keyspace)) return {};
+    const Catalog& catalog = *keyspace.search;
+    std::vector<std::string> values;
+    std::map<const Index*, std::vector<std::string>> aliases;
+    const Database* db = nullptr;
+    for (const std::shared_ptr<Index>& index : catalog.all()) {
+        if (std::exchange(db, &index->db()) != &index->db()) {
+            for (const auto& [alias, target] : catalog.aliases(*db)) aliases[target.get()].push_back(alias);
+        }
+        values.push_back(encode_index(*index, aliases[index.get()]));
+    }
+    for (const auto& [id, kept] : catalog.unsupported().all())
+        values.push_back(make_envelope(kept.version, *id.first, id.second) + kept.body);
+    return values;
+}
+
+Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes)> emit) {
+    std::vector<GraphToSave> graphs;
+    for (const std::shared_ptr<Index>& index : keyspace.search->all()) {
+        for (const FieldId field : index->contents().vector_fields()) {
+            graphs.push_back({index, field, make_envelope(kSavedVersion, index->db(), index->definition().name)});
+            append_number(graphs.back().header, field);
+        }
+    }
+    return graphs.empty() ? Steps{} : emit_graphs(std::move(graphs), std::move(emit));
+}
+
+Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value, bool is_cluster) {
+    if (keyspace.search == nullptr) return {};
+    Catalog& catalog = *keyspace.search;
+    SavedIndex saved = SavedIndex::parse(value);
+    if (saved.db >= static_cast<std::uint32_t>(keyspace.count())) {
+        if (name == kGraphField) return {};
+        return Error{
+            fmt::format("a search index is in database {}, but `databases` is {}", saved.db, keyspace.count())};
+    }
+    const Database& db = keyspace.db(static_cast<int>(saved.db));
+    const auto found = catalog.indexes(db).find(saved.name);
+    const std::shared_ptr<Index> index = found == catalog.indexes(db).end() ? nullptr : found->second;
+    if (name == kGraphField) {
+        const std::optional<FieldId> field = take_number(saved.body);
+        if (index == nullptr || !field || saved.version != kSavedVersion) return {};
+        index->load_links(*field, saved.body);
+        catalog.schedule(*index);
+        return {};
+    }
+    if (index != nullptr) catalog.drop(*index);
+    const Status created = is_cluster ? Status{kDefinitionInCluster} : create_saved_index(catalog, db, saved);
+    if (created) return {};
+    const std::string reason{created.error().text()};
+    log_warning("The search index {} of database {} cannot be used: {}. Its definition is kept until FT.DROPINDEX",
+                user_data(keel::quoted(saved.name)), saved.db, user_data(reason));
+    catalog.unsupported().add(db, saved.name, {saved.version, std::string{saved.body}, reason});
+    return {};
+}
+
+}  // namespace keel::search

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Search indexes as AUX fields of a snapshot, which other servers skip. All definitions come first, then the chunks of the
+// graphs, then the keys. Numbers are little-endian, and a text is a u32 length and its bytes.
+//
+//     envelope           | version u8 | database u32 | name text |          frozen for all versions
+//     keel-index         | envelope | command | command | ... |             a command: count u32, that many texts
+//     keel-index-graph   | envelope | field u32 | links |                   index/saved_links.h
+//
+// Invariants:
+//   1. Equal definitions, aliases and synonyms give equal bytes. Digests rely on that.
+//   2. A definition that cannot be used is kept (index/unsupported_indexes.h). An invalid graph chunk is ignored.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "datatypes/core/steps.h"
+#include "protocol/base/result.h"
+
+namespace keel {
+class Keyspace;
+}
+
+namespace keel::search {
+
+inline constexpr Bytes kIndexField = "keel-index";
+inline constexpr Bytes kGraphField = "keel-index-graph";
+
+[[nodiscard]] inline bool is_index_field(Bytes name) { return name == kIndexField || name == kGraphField; }
+
+// A view of the value of either field.
+struct SavedIndex {
+    using Commands = std::vector<std::vector<Bytes>>;
+
+    // A truncated envelope gives version 0, with the whole value as its body.
+    [[nodiscard]] static SavedIndex parse(Bytes value);
+    // Of a definition: one FT.CREATE, then any FT.ALIASADD and FT.SYNUPDATE, all for this index.
+    [[nodiscard]] Result<Commands> commands() const;
+
+    std::uint8_t version = 0;
+    std::uint32_t db = 0;
+    Bytes name{};
+    Bytes body{};
+};
+
+[[nodiscard]] bool has_definitions(const Keyspace& keyspace);
+// The values of kIndexField.
+[[nodiscard]] std::vector<std::string> save_definitions(const Keyspace& keyspace);
+// Emits one value of kGraphField in each step, for the indexes that exist now. They may change between the steps.
+Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes value)> emit);
+
+// Requires is_index_field(). A definition replaces the index of its name. Fails only if the database does not exist.
+Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value, bool is_cluster);
+
+}  // namespace keel::search

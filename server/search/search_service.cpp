@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/search/search_service.h"
+
+#include "conf/settings/observation.h"
+#include "conf/settings/process.h"
+#include "conf/settings/replication.h"
+#include "datatypes/search/index/catalog.h"
+#include "datatypes/search/indexed_keys.h"
+#include "protocol/base/log.h"
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
+#include "replication/node.h"
+#include "server/core/executor.h"
+#include "server/core/loading.h"
+#include "server/core/role.h"
+#include "server/core/scheduler.h"
+#include "server/memory/limit.h"
+#include "server/metrics/metric_sink.h"
+#include "server/replication/dependencies.h"
+#include "server/replication/replicator.h"
+#include "server/session/pause.h"
+#include "server/storage/append_log.h"
+#include "server/storage/migrations.h"
+
+namespace keel {
+
+SearchService::SearchService(const ReplicationDependencies& deps, LazyFree& lazy_free, const MemoryLimit& limit)
+    : deps_(deps),
+      limit_(limit),
+      catalog_(std::make_unique<search::Catalog>(deps.keyspace, lazy_free)),
+      pacer_(deps.clock, deps.settings.debug.slice_delay_us) {
+    catalog_->memory_state = [this] { return memory_state(); };
+}
+
+SearchService::~SearchService() = default;
+
+bool SearchService::has_work() const { return catalog_->has_work(); }
+std::size_t SearchService::uncounted_bytes() const { return has_work() ? catalog_->uncounted_bytes() : 0; }
+std::size_t SearchService::unsupported_count() const { return catalog_->unsupported().all().size(); }
+void SearchService::reset_counters() { catalog_->counters = {}; }
+
+void SearchService::report(MetricSink& out) const {
+    const search::Catalog::Totals totals = catalog_->totals();
+    out.field("search_number_of_indexes", totals.indexes);
+    out.field("search_documents", totals.documents);
+    out.field("search_used_memory_indexes", totals.memory_bytes);
+    out.field("search_building_indexes", totals.scanning_indexes);
+    out.field("search_pending_keys", totals.pending_keys);
+    out.field("search_pending_vectors", totals.pending_vectors);
+    out.field("search_indexing_failures", totals.failures);
+    out.field("search_total_queries", catalog_->counters.queries);
+    out.field("search_query_timeouts", catalog_->counters.timeouts);
+    out.field("search_query_restarts", catalog_->counters.restarts);
+    out.field("search_unsupported_indexes", unsupported_count());
+}
+
+// ---- Builds
+
+search::MemoryState SearchService::memory_state() const {
+    // Eviction stops at the limit. Without a margin, a build would pause after each document.
+    constexpr std::uint64_t kMarginBytes = std::uint64_t{128} * 1024;
+    const Evictor& evictor = limit_.evictor();
+    if (!evictor.over_limit() || (deps_.role.is_replica && deps_.settings.replication.ignore_maxmemory))
+        return search::MemoryState::available;
+    if (has_eviction_failed_) return search::MemoryState::exhausted;
+    return evictor.excess_bytes() < kMarginBytes ? search::MemoryState::available : search::MemoryState::being_freed;
+}
+
+void SearchService::work() {
+    if (deps_.loading.active()) return;
+    const Evictor& evictor = limit_.evictor();
+    const bool is_eviction_paused =
+        evictor.may_evict() && (deps_.pause.active() || deps_.keyspace.views.is_buffer_full);
+    has_eviction_failed_ = evictor.over_limit() && limit_.exceeded() && !limit_.is_evicting() && !is_eviction_paused &&
+                           !evictor.waits_for_background();
+    pacer_.run([this] {
+        const search::Progress progress = catalog_->step();
+        is_waiting_ = progress == search::Progress::waiting;
+        return progress == search::Progress::working;
+    });
+    if (!has_work()) has_eviction_failed_ = false;
+}
+
+std::int64_t SearchService::next_work_us(std::int64_t now_us) const {
+    constexpr std::int64_t kPollUs = 1000;
+    if (deps_.loading.active()) return kNeverUs;
+    if (!is_waiting_) return pacer_.next_us();
+    return has_eviction_failed_ ? kNeverUs : now_us + kPollUs;  // requests and periodic tasks also wake the loop
+}
+
+// ---- Periodic checks
+
+void SearchService::cron() {
+    constexpr std::int64_t kIntervalUs = 500'000;
+    constexpr std::int64_t kSliceUs = 1000;
+    if (deps_.role.is_replica || deps_.loading.active()) primary_since_ms_ = deps_.keyspace.now();
+    if (catalog_->is_empty() || deps_.loading.active()) return;
+    const std::int64_t now_us = deps_.clock.steady_us();
+    if (now_us < next_check_us_) return;
+    warn_of_replicas();
+    if (may_delete()) {
+        for (const std::shared_ptr<search::Index>& index : catalog_->all()) {
+            drop_if_idle(*index);
+            if (index->is_dropped() && deps_.clock.steady_us() - now_us > kSliceUs) return;
+        }
+    }
+    next_check_us_ = now_us + kIntervalUs;
+}
+
+bool SearchService::may_delete() const {
+    if (deps_.role.is_replica || deps_.pause.active() || deps_.settings.process.import_mode) return false;
+    if (!deps_.keyspace.active_expire || deps_.keyspace.views.is_buffer_full || deps_.migrations.has_locks())
+        return false;
+    return deps_.append_log.refusal() == nullptr &&
+           (!deps_.replicator.restricts() || deps_.replicator.refusal_of_writes() == nullptr);
+}
+
+void SearchService::drop_if_idle(search::Index& index) {
+    const search::Definition& definition = index.definition();
+    const std::int64_t idle_ms = deps_.keyspace.now() - std::max(index.last_used_ms, primary_since_ms_);
+    if (definition.idle_seconds == 0 || idle_ms / 1000 < definition.idle_seconds) return;
+    Result<std::vector<std::string>> documents = std::vector<std::string>{};
+    if (search::check_deletable(index, deps_.settings)) documents = search::list_documents(deps_.keyspace, index);
+    if (!documents) {
+        log_warning("The temporary index {} is kept for another idle period: {}",
+                    user_data(keel::quoted(definition.name)), documents.error().text());
+        index.last_used_ms = deps_.keyspace.now();
+        return;
+    }
+    search::drop_with_documents(deps_.keyspace, deps_.effects, index, *documents);
+    deps_.executor.drain_effects();
+}
+
+void SearchService::warn_of_replicas() {
+    const std::vector<std::uint64_t> warned = std::exchange(warned_replicas_, {});
+    for (const repl::Replica* const replica : deps_.replicator.node().replicas().all()) {
+        if (replica->supports_search || !replica->is_online() || replica->wants_only_snapshot) continue;
+        warned_replicas_.push_back(replica->session);
+        if (std::ranges::count(warned, replica->session) != 0) continue;
+        log_warning(
+            "Replica {} cannot load this server's search indexes, so a failover to it can lose them. Replace it with "
+            "this "
+            "release of keel",
+            replica->name());
+    }
+}
+
+}  // namespace keel

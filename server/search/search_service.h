@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Owns the search indexes, and runs the work that no command starts: builds, graph linking and the end of TEMPORARY indexes.
+//
+// Invariants:
+//   1. Nothing runs while data is loading.
+//   2. A build pauses above maxmemory, except on a replica that ignores that limit.
+//   3. Only a primary that accepts writes drops an idle index. It has been the primary for the whole idle time, because a
+//      replica does not see the queries of its primary.
+//
+// Not here: the slices of queries (server/request/sliced_replies.h), and snapshots (datatypes/search/saved_indexes.h).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "protocol/base/slice_pacer.h"
+
+namespace keel {
+
+class LazyFree;
+class MemoryLimit;
+class MetricSink;
+struct ReplicationDependencies;
+
+namespace search {
+class Catalog;
+class Index;
+enum class MemoryState : std::uint8_t;
+}  // namespace search
+
+class SearchService {
+  public:
+    SearchService(const ReplicationDependencies& deps, LazyFree& lazy_free, const MemoryLimit& limit);
+    ~SearchService();
+
+    [[nodiscard]] bool has_work() const;
+    [[nodiscard]] std::size_t uncounted_bytes() const;
+    [[nodiscard]] std::size_t unsupported_count() const;
+    // For INFO search.
+    void report(MetricSink& out) const;
+    void reset_counters();
+
+    // These two require has_work(). Call work() right after the slice of eviction.
+    void work();
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+    void cron();
+
+  private:
+    [[nodiscard]] search::MemoryState memory_state() const;
+    [[nodiscard]] bool may_delete() const;
+    void drop_if_idle(search::Index& index);
+    void warn_of_replicas();
+
+    const ReplicationDependencies& deps_;
+    const MemoryLimit& limit_;
+    const std::unique_ptr<search::Catalog> catalog_;
+    SlicePacer pacer_;
+    bool is_waiting_ = false;  // the last step could do nothing
+    bool has_eviction_failed_ = false;
+    std::int64_t primary_since_ms_ = 0;
+    std::int64_t next_check_us_ = 0;
+    std::vector<std::uint64_t> warned_replicas_;  // their sessions
+};
+
+}  // namespace keel
