@@ -294,14 +294,14 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_voters_membership test_consistency_clients test_store_faults)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_namespace_feed test_settings_cluster test_settings_comparison test_admission_matrix test_acl_databases
-               test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays
+               test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection)
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
-             test_backup_credentials test_vector_sets
+             test_backup_credentials test_vector_sets test_search_server test_search_persistence
              test_store_connections test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts test_backing_stores test_store_columns
              test_store_write_behind test_store_write_through test_store_write_commands test_store_fencing test_store_cluster

@@ -7,6 +7,7 @@ import pytest
 import backups
 import data
 import group
+import indexes
 import keel
 from backups import SERVER_CONFIG, address, write
 from slot_migrations import run
@@ -27,6 +28,22 @@ def test_a_flushall_is_undone_on_a_live_server_and_its_replica(start, archive):
     assert "Function libraries restored: 1" in restore_into(archive, server, "--before-flush").stdout
     backups.assert_same_data(before.data, backups.record(server).data)
     group.together(server, replica)
+
+
+def test_search_indexes_are_restored_with_their_keys(start, archive):
+    server = start(SERVER_CONFIG)
+    write(server, indexes.CREATE_VECTORS.split(), *indexes.documents(50))
+    archive.run(server)
+    before = write(server, indexes.CREATE.split(), ["FT.ALIASADD", "a", "i"], ["FT.SYNUPDATE", "i", "g", "car", "auto"],
+                   ["SELECT", 2], indexes.CREATE.split())
+    digest = group.digest(server)
+    write(server, ["FLUSHALL"], indexes.CREATE_VECTORS.split())
+    assert "Search indexes in that state: 3" in restore_into(archive, server, "--before-flush", "--dry-run").stdout
+    assert "Search indexes restored: 2" in restore_into(archive, server, "--before-flush").stdout
+    assert group.digest(server) == digest
+    archive.check(before, "--before-flush")
+    without_search = start({"rename-command": 'FT.CREATE ""'})
+    assert "3 search indexes were not restored" in restore_into(archive, without_search, "--before-flush", status=1).stderr
 
 
 def test_an_older_flush_is_not_undone_in_place_of_one_that_the_archive_lacks(start, archive):
