@@ -81,7 +81,7 @@ Result<std::vector<std::string>> list_documents(Keyspace& keyspace, Index& index
     std::vector<std::string> keys;
     keys.reserve(contents.size());
     for (DocId doc = 0; doc < contents.keys().end(); ++doc) {
-        if (contents.live().contains(doc)) keys.emplace_back(contents.keys().name(doc));
+        if (contents.live().has(doc)) keys.emplace_back(contents.keys().name(doc));
     }
     return keys;
 }

@@ -54,8 +54,12 @@ Status require_access(const Context& cx, const Definition& definition, Use use) 
 
 Result<std::shared_ptr<Index>> next_index(Context& cx) {
     KEEL_TRY(const Catalog* const catalog, catalog_of(cx));
-    std::shared_ptr<Index> index = catalog->find(cx.db(), cx.args.next<Bytes>());
-    if (index == nullptr) return kUnknownIndex;
+    const auto name = cx.args.next<Bytes>();
+    std::shared_ptr<Index> index = catalog->find(cx.db(), name);
+    if (index == nullptr) {
+        const UnsupportedIndexes::Kept* const kept = catalog->unsupported().find(cx.db(), name);
+        return kept == nullptr ? Error{kUnknownIndex} : Error{"ERR The saved index cannot be used: " + kept->reason};
+    }
     KEEL_TRY(require_access(cx, index->definition()));
     ++index->uses;
     return index;

@@ -1,41 +1,42 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// FT.DROPINDEX. The deletion of documents is propagated as DELs, because the index of a replica may still be building.
+// FT.DROPINDEX. As in Redis, the documents of a TEMPORARY index are deleted even without DD.
 #include "datatypes/search/commands/common.h"
+#include "datatypes/search/indexed_keys.h"
 
 namespace keel::search {
 
 namespace {
 
-Steps list_document_keys(const Contents& contents, std::vector<std::string>& keys) {
-    for (DocId doc = 0; doc < contents.keys().end(); ++doc) {
-        if (contents.live().has(doc)) keys.emplace_back(contents.keys().name(doc));
-    }
-    return {};
+// Its prefixes are unknown, so the user needs all keys.
+Status drop_unsupported(Context& cx, Bytes name) {
+    KEEL_TRY(cx.key_access().require_prefix("", Use::read));
+    cx.keyspace.search->unsupported().remove(cx.db(), name);
+    return reply_changed(cx);
 }
 
 Status ft_dropindex(Context& cx) {
-    KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
-    const bool deletes_documents = cx.args.accept("DD");
+    KEEL_TRY(const Catalog* const catalog, catalog_of(cx));
+    const Bytes name = cx.args.peek();
+    const Result<std::shared_ptr<Index>> found = next_index(cx);
+    const bool has_dd = cx.args.accept("DD");
+    const bool keeps_documents = !has_dd && cx.args.accept("_FORCEKEEPDOCS");
+    cx.args.accept("");  // older versions of redis-py send it in place of DD
     KEEL_TRY(cx.args.done());
-    std::vector<std::string> keys;
-    if (deletes_documents) {
-        KEEL_TRY(require_access(cx, index->definition(), Use::rm | Use::erase));
-        Execution execution{*cx.keyspace.search, index, cx.clock, {.blocks = true}};
-        execution.run([&](Execution&) { return list_document_keys(index->contents(), keys); }).finish();
-        KEEL_TRY(execution.status());
+    if (!has_dd && catalog->unsupported().find(cx.db(), name) != nullptr) return drop_unsupported(cx, name);
+    if (!found) return found.error();
+
+    Index& index = **found;
+    Status deletable = check_deletable(index, cx.settings);
+    std::vector<std::string> documents;
+    if (has_dd || (index.definition().idle_seconds != 0 && !keeps_documents && !cx.args.logged() && deletable)) {
+        KEEL_TRY(require_access(cx, index.definition(), Use::rm | Use::erase));
+        KEEL_TRY(std::move(deletable));
+        KEEL_TRY(documents, list_documents(cx.keyspace, index));
     }
-    cx.keyspace.search->drop(*index);
-    cx.effects.replicate_as(cx.db().index(), {"FT.DROPINDEX", index->definition().name});
-    for (const std::string& name : keys) {
-        const Key key{cx.effects.keep(name)};
-        const Entry* const entry = cx.write(key);
-        if (entry == nullptr) continue;
-        cx.db().erase(key, entry, true);
-        cx.changed(key.text, events::kDel);
-        cx.effects.replicate_as(cx.db().index(), {"DEL", name});
-    }
-    return reply_changed(cx);
+    drop_with_documents(cx.keyspace, cx.effects, index, documents);
+    cx.reply().ok();
+    return {};
 }
 
 constexpr CommandSpec kDropSpecs[] = {
@@ -47,7 +48,7 @@ constexpr CommandSpec kDropSpecs[] = {
      .group = Group::search,
      .since = "8.0.0",
      .complexity = "O(1), or O(N) with DD, where N is the number of documents",
-     .summary = "Removes an index, and with DD its documents.",
+     .summary = "Removes an index, and its documents with DD or if it is temporary.",
      .syntax = "index [DD]"},
 };
 

@@ -78,6 +78,7 @@ std::shared_ptr<Index> Catalog::create(const Database& db, Definition definition
     DatabaseIndexes& group = groups_[&db];
     const bool is_new = group.indexes.emplace(index->definition().name, index).second;
     KEEL_CHECK(is_new);
+    unsupported_.remove(db, index->definition().name);
     for (const Bytes prefix : index->prefixes()) {
         group.by_prefix.emplace(prefix, index.get());
         ++group.prefix_lengths[prefix.size()];

@@ -13,6 +13,7 @@
 #include <set>
 
 #include "datatypes/search/index/index.h"
+#include "datatypes/search/index/unsupported_indexes.h"
 
 namespace keel::search {
 
@@ -50,6 +51,9 @@ class Catalog final : private KeyObserver {
     [[nodiscard]] const Indexes& aliases(const Database& db) const;
     // Of all databases.
     [[nodiscard]] std::vector<std::shared_ptr<Index>> all() const;
+    [[nodiscard]] bool is_empty() const { return groups_.empty() && unsupported_.all().empty(); }
+    [[nodiscard]] UnsupportedIndexes& unsupported() { return unsupported_; }
+    [[nodiscard]] const UnsupportedIndexes& unsupported() const { return unsupported_; }
     [[nodiscard]] Totals totals() const;
     // Memory that step() will free. It should not cause evictions.
     [[nodiscard]] std::size_t uncounted_bytes() const;
@@ -89,6 +93,7 @@ class Catalog final : private KeyObserver {
     Keyspace& keyspace_;
     LazyFree& lazy_free_;
     std::map<const Database*, DatabaseIndexes> groups_;
+    UnsupportedIndexes unsupported_{keyspace_};
     std::set<Index*> busy_;
     Index* last_stepped_ = nullptr;  // only compared
     std::size_t unreported_keys_ = 0;

@@ -28,6 +28,11 @@ class UnsupportedIndexes final : private KeyObserver {
     UnsupportedIndexes& operator=(const UnsupportedIndexes&) = delete;
 
     [[nodiscard]] const ByName& all() const { return kept_; }
+    // Null if there is none.
+    [[nodiscard]] const Kept* find(const Database& db, Bytes name) const {
+        const auto found = kept_.find({&db, std::string{name}});
+        return found == kept_.end() ? nullptr : &found->second;
+    }
 
     void add(const Database& db, Bytes name, Kept kept) {
         kept_.insert_or_assign({&db, std::string{name}}, std::move(kept));
@@ -35,8 +40,7 @@ class UnsupportedIndexes final : private KeyObserver {
         keyspace_.changes.report(ChangeCause::load);
         keyspace_.add_observer(*this, {.prefix = "\xff\xff"});  // only for flushes, so any rare prefix will do
     }
-    // Returns false if there is none.
-    bool remove(const Database& db, Bytes name) { return kept_.erase({&db, std::string{name}}) != 0; }
+    void remove(const Database& db, Bytes name) { kept_.erase({&db, std::string{name}}); }
 
   private:
     void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
