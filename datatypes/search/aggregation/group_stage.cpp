@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// GROUPBY. Groups are numbered, and returned, in the order of their first rows. The stage first finds the groups of a
+// whole batch, and then each reducer makes one pass over its column.
+//
+// A row whose keys are lists belongs to one group for each combination of their items.
+#include <algorithm>
+
+#include "datatypes/search/aggregation/reducer.h"
+
+namespace keel::search::aggregation {
+namespace {
+
+class GroupStage final : public Stage {
+  public:
+    GroupStage(const Group& group, Stage& input, Workspace& work) : group_(group), input_(input), work_(work) {
+        for (const Reduction& reduction : group.reductions) reducers_.push_back(make_reducer(reduction, work));
+    }
+
+    [[nodiscard]] bool has_ended() const override { return input_.has_ended() && next_ == index_.size(); }
+
+    Steps pull(std::size_t max_rows) override {
+        while (!input_.has_ended()) {
+            KEEL_AWAIT(input_.pull(kAllRows));
+            KEEL_AWAIT(add_batch());
+        }
+        if (next_ == 0) work_.total = index_.size();
+        work_.batch.size = work_.start_batch(std::min<std::size_t>(max_rows, index_.size() - next_));
+        for (std::size_t row = 0; row < work_.batch.size; ++row) KEEL_AWAIT(emit(next_++));
+    }
+
+  private:
+    [[nodiscard]] std::size_t key_count() const { return group_.operands.size(); }
+    [[nodiscard]] const Column& operand(std::size_t key) const { return work_.batch.columns[group_.operands[key]]; }
+
+    // key_at(i) returns each of the `count` keys.
+    template <typename KeyAt>
+    std::uint32_t find_or_add(std::size_t count, KeyAt key_at) {
+        std::uint64_t hash = 0;
+        for (std::size_t key = 0; key < count; ++key) hash = expression::extend_hash(hash, key_at(key).hash());
+        const std::uint32_t found = index_.find(hash, [&](std::uint32_t group) {
+            for (std::size_t key = 0; key < count; ++key) {
+                if (keys_[group * count + key] != key_at(key)) return false;
+            }
+            return true;
+        });
+        return found != kNoPosition ? found : add_group(hash, key_at);
+    }
+
+    template <typename KeyAt>
+    [[gnu::noinline]] std::uint32_t add_group(std::uint64_t hash, KeyAt key_at) {
+        for (std::size_t key = 0; key < key_count(); ++key) keys_.push_back(key_at(key).exists() ? key_at(key) : Value::null());
+        for (const auto& reducer : reducers_) reducer->add_group();
+        return index_.insert(hash);
+    }
+
+    // The common case, without a coroutine: assigns the rows before the first list. Returns their number.
+    // `kFixedKeys` is 0 or key_count(), which lets the compiler remove the loops over keys.
+    template <std::size_t kFixedKeys>
+    [[gnu::flatten]] std::uint32_t assign_scalar_rows() {
+        const std::size_t count = kFixedKeys != 0 ? kFixedKeys : key_count();
+        const Value* first_keys = count == 0 ? nullptr : operand(0).data();
+        members_.resize(work_.batch.size);
+        std::uint32_t row = 0;
+        for (Member& member : members_) {
+            const auto key_at = [=, this](std::size_t key) -> const Value& {
+                return key == 0 ? first_keys[row] : operand(key)[row];
+            };
+            bool has_list = false;
+            for (std::size_t key = 0; key < count; ++key) has_list = has_list || key_at(key).is_list();
+            if (has_list) break;
+            member = {row++, find_or_add(count, key_at)};
+        }
+        members_.resize(row);
+        return row;
+    }
+
+    Steps add_batch() {
+        std::uint32_t row = key_count() == 1 ? assign_scalar_rows<1>() : assign_scalar_rows<0>();
+        if (work_.meter_values(row * key_count())) co_await kEndOfStep;
+        for (; row < work_.batch.size; ++row) {
+            combination_.assign(key_count(), 0);
+            do {
+                assign_combination(row);
+                if (members_.size() >= work_.batch_rows) KEEL_AWAIT(reduce_members());
+                if (work_.meter_values(key_count() + reducers_.size())) co_await kEndOfStep;
+            } while (advance_combination(row));
+        }
+        KEEL_AWAIT(reduce_members());
+    }
+
+    void assign_combination(std::uint32_t row) {
+        const Value none;
+        const auto key_at = [&](std::size_t key) -> const Value& {
+            const Value& value = operand(key)[row];
+            if (!value.is_list()) return value;
+            return value.items().empty() ? none : value.items()[combination_[key]];
+        };
+        members_.push_back({row, find_or_add(key_count(), key_at)});
+    }
+
+    // Returns false after the last one.
+    bool advance_combination(std::uint32_t row) {
+        for (std::size_t key = key_count(); key-- > 0;) {
+            const Value& value = operand(key)[row];
+            if (value.is_list() && ++combination_[key] < value.items().size()) return true;
+            combination_[key] = 0;
+        }
+        return false;
+    }
+
+    Steps reduce_members() {
+        for (const auto& reducer : reducers_) {
+            KEEL_AWAIT(reducer->add(members_));
+            if (work_.meter_values(members_.size())) co_await kEndOfStep;
+        }
+        members_.clear();
+    }
+
+    Steps emit(std::uint32_t group) {
+        constexpr std::size_t kLongListItems = 32;
+        std::vector<Column>& columns = work_.batch.columns;
+        for (std::size_t key = 0; key < key_count(); ++key) {
+            columns[group_.key_columns[key]].push_back(std::move(keys_[group * key_count() + key]));
+        }
+        for (std::size_t i = 0; i < reducers_.size(); ++i) {
+            Value& result = columns[group_.reductions[i].column].emplace_back(Value::null());
+            KEEL_AWAIT(reducers_[i]->finish(group, result));
+            // Lists share their items, so nesting can double their size without using memory.
+            if (result.bytes() > kMaxAggregationBytes) co_await work_.fail(kAggregationTooLarge);
+            if (result.is_list() && result.items().size() > kLongListItems) long_lists_.push_back(result);
+        }
+        if (work_.meter_values(key_count() + reducers_.size())) co_await kEndOfStep;
+    }
+
+    const Group& group_;
+    Stage& input_;
+    Workspace& work_;
+    HashIndex index_;
+    PagedVector<Value> keys_;  // key_count() for each group
+    std::vector<std::unique_ptr<Reducer>> reducers_;
+    std::vector<Member> members_;           // not yet reduced
+    std::vector<std::size_t> combination_;  // for each key, a position in its list
+    PagedVector<Value> long_lists_;         // so that they are freed with the pipeline, not with a batch
+    std::uint32_t next_ = 0;
+};
+
+}  // namespace
+
+StagePointer make_stage(const Group& group, Stage& input, Workspace& work) {
+    return std::make_unique<GroupStage>(group, input, work);
+}
+
+}  // namespace keel::search::aggregation

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Plan: the arguments of FT.AGGREGATE as a list of operations on numbered columns.
+//
+//     LOAD 1 @name SORTBY 1 @age        load age into 1;  sort by 1, keep 10;  load name into 0;  reply with 0 and 1
+//
+// Invariants:
+//   1. Exactly one operation writes each column, and it precedes those that read it.
+//   2. An input is loaded just before its first use, so rows that are dropped earlier cost no access to their keys.
+//   3. No Load follows a Group, and no column that was written before a Group is read after it.
+#pragma once
+
+#include <limits>
+#include <variant>
+
+#include "datatypes/search/expression/expression.h"
+#include "datatypes/search/parsing/request.h"
+
+namespace keel::search::aggregation {
+
+inline constexpr std::size_t kMaxClauses = 256;
+inline constexpr std::size_t kMaxProperties = 2048;
+inline constexpr std::size_t kMaxSortKeys = 32;
+inline constexpr std::size_t kMaxSampleSize = 1000;
+inline constexpr std::size_t kAllRows = std::numeric_limits<std::size_t>::max();
+inline constexpr std::int64_t kMaxCursorIdleMs = 300'000;
+
+using ColumnId = std::size_t;
+
+struct Property {
+    std::string name;
+    ColumnId column = 0;
+};
+
+// Something that is known about each matching document.
+struct Input {
+    enum class Kind : std::uint8_t {
+        key,
+        score,
+        distance,       // `name` is its alias
+        field,          // `field` of the schema
+        path,           // `name` is a name in a hash, or a JSON path
+        document,       // a map of everything
+        matched_terms,  // a list
+    };
+
+    Kind kind = Kind::key;
+    std::string name{};
+    FieldId field = 0;
+    ColumnId column = 0;
+};
+
+struct Load {
+    std::vector<Input> inputs;
+};
+
+struct Apply {
+    expression::Expression formula;
+    std::vector<ColumnId> operands;  // for formula.property_names
+    ColumnId column = 0;
+};
+
+// Keeps the rows whose value is true.
+struct Filter {
+    ColumnId column = 0;
+};
+
+struct SortKey {
+    ColumnId column = 0;
+    bool is_descending = false;
+};
+
+struct Sort {
+    std::vector<SortKey> keys;
+    std::size_t count = kAllRows;
+};
+
+struct Limit {
+    std::size_t offset = 0;
+    std::size_t count = kAllRows;
+    bool reads_all = false;  // the total depends on the rows beyond the limit
+};
+
+struct Reduction {
+    enum class Kind : std::uint8_t {
+        count,
+        count_distinct,
+        count_distinctish,
+        sum,
+        min,
+        max,
+        average,
+        deviation,
+        quantile,
+        to_list,
+        first_value,
+        random_sample,
+        collect,
+    };
+
+    Kind kind = Kind::count;
+    ColumnId operand = 0;
+    ColumnId column = 0;
+    double quantile = 0;
+    std::size_t sample_size = 0;
+    std::vector<SortKey> order{};  // FIRST_VALUE and COLLECT
+
+    std::vector<Property> collected{};  // COLLECT
+    Limit limit{};
+    bool is_distinct = false;
+};
+
+struct Group {
+    std::vector<ColumnId> operands;
+    std::vector<ColumnId> key_columns;  // one for each operand
+    std::vector<Reduction> reductions;
+};
+
+using Operation = std::variant<Load, Apply, Filter, Sort, Limit, Group>;
+
+struct CursorOptions {
+    std::size_t page_rows = 1000;
+    std::int64_t idle_ms = kMaxCursorIdleMs;
+};
+
+struct Plan {
+    QueryOptions options;
+    Query query;
+    bool has_scores = false;
+    std::optional<CursorOptions> cursor;
+
+    std::size_t column_count = 0;
+    std::vector<Operation> operations;
+    std::vector<Property> outputs;
+    std::optional<ColumnId> document;  // LOAD *: its fields follow the outputs
+};
+
+// The arguments of FT.AGGREGATE from the query on.
+Result<Plan> parse_aggregate(Args& args, const Definition& definition, int default_dialect);
+
+}  // namespace keel::search::aggregation

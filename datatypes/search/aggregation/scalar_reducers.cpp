@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The reducers with a state of constant size for each group.
+#include <cmath>
+
+#include "datatypes/search/aggregation/reducer.h"
+
+namespace keel::search::aggregation {
+namespace {
+
+struct Sum {
+    double sum = 0;
+
+    void add(double number) { sum += number; }
+    [[nodiscard]] Value result() const { return Value{sum}; }
+};
+
+struct Average {
+    double sum = 0;
+    double count = 0;
+
+    void add(double number) {
+        sum += number;
+        ++count;
+    }
+    [[nodiscard]] Value result() const { return Value{sum / count}; }
+};
+
+// The standard deviation of a sample, by Welford's method.
+struct Deviation {
+    double count = 0;
+    double mean = 0;
+    double squares = 0;
+
+    void add(double number) {
+        const double difference = number - mean;
+        mean += difference / ++count;
+        squares += difference * (number - mean);
+    }
+    [[nodiscard]] Value result() const { return Value{count > 1 ? std::sqrt(squares / (count - 1)) : 0.0}; }
+};
+
+// The value that came with the best rank so far.
+struct Best {
+    Value value;
+    Value rank;
+
+    [[nodiscard]] Value result() const { return value.exists() ? value : Value::null(); }
+};
+
+template <typename State>
+class ScalarReducer : public Reducer {
+  public:
+    using Reducer::Reducer;
+
+    void add_group() final { states_.push_back({}); }
+
+    Steps finish(std::uint32_t group, Value& result) final {
+        result = states_[group].result();
+        return {};
+    }
+
+  protected:
+    PagedVector<State> states_;
+};
+
+class CountReducer final : public ScalarReducer<Sum> {
+  public:
+    using ScalarReducer::ScalarReducer;
+
+    Steps add(Members members) override {
+        for (const Member member : members) states_[member.group].add(1);
+        return {};
+    }
+};
+
+template <typename State>
+class NumberReducer final : public ScalarReducer<State> {
+  public:
+    using ScalarReducer<State>::ScalarReducer;
+
+    Steps add(Members members) override {
+        return this->visit_numbers(members, [this](std::uint32_t group, double number) { this->states_[group].add(number); });
+    }
+};
+
+// MIN and MAX. Other values count only in a group without numbers.
+class ExtremeReducer final : public ScalarReducer<Best> {
+  public:
+    using ScalarReducer::ScalarReducer;
+
+    Steps add(Members members) override {
+        return visit_operands(members, [this](std::uint32_t group, const Value& value) {
+            const auto number = value.to_number();
+            if (!number || !std::isnan(*number)) offer(states_[group].value, number ? Value{*number} : value);
+        });
+    }
+
+  private:
+    void offer(Value& best, const Value& candidate) const {
+        const SortKey order{.is_descending = reduction_.kind == Reduction::Kind::max};
+        const bool are_alike = candidate.is_number() == best.is_number();
+        if (are_alike ? compare_by(order, candidate, best) < 0 : candidate.is_number()) best = candidate;
+    }
+};
+
+class FirstValueReducer final : public ScalarReducer<Best> {
+  public:
+    using ScalarReducer::ScalarReducer;
+
+    Steps add(Members members) override {
+        const SortKey* key = reduction_.order.empty() ? nullptr : &reduction_.order.front();
+        for (const Member member : members) {
+            Best& best = states_[member.group];
+            const bool is_first = best.value.is_missing();
+            if (!is_first && (key == nullptr || compare_by(*key, cell(key->column, member), best.rank) >= 0)) continue;
+            const Value& value = cell(reduction_.operand, member);
+            best.value = value.exists() ? value : Value::null();
+            if (key != nullptr) best.rank = cell(key->column, member);
+        }
+        return {};
+    }
+};
+
+}  // namespace
+
+std::unique_ptr<Reducer> make_reducer(const Reduction& reduction, Workspace& work) {
+    switch (reduction.kind) {
+        case Reduction::Kind::count: return std::make_unique<CountReducer>(reduction, work);
+        case Reduction::Kind::sum: return std::make_unique<NumberReducer<Sum>>(reduction, work);
+        case Reduction::Kind::average: return std::make_unique<NumberReducer<Average>>(reduction, work);
+        case Reduction::Kind::deviation: return std::make_unique<NumberReducer<Deviation>>(reduction, work);
+        case Reduction::Kind::min:
+        case Reduction::Kind::max: return std::make_unique<ExtremeReducer>(reduction, work);
+        case Reduction::Kind::first_value: return std::make_unique<FirstValueReducer>(reduction, work);
+        default: return make_collecting_reducer(reduction, work);
+    }
+}
+
+}  // namespace keel::search::aggregation

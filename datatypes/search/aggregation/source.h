@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Batch: some rows, stored by column. Source: the matching documents, as a pipeline sees them.
+#pragma once
+
+#include "datatypes/core/steps.h"
+#include "datatypes/search/aggregation/plan.h"
+
+namespace keel::search::aggregation {
+
+using expression::Value;
+using Column = std::vector<Value>;
+
+// A position among the matches.
+using MatchId = std::uint32_t;
+
+// Invariant: `matches` and each column have `size` items or none.
+struct Batch {
+    std::size_t size = 0;
+    std::vector<MatchId> matches;  // none if the rows are groups
+    std::vector<Column> columns;   // by ColumnId
+
+    void clear() {
+        size = 0;
+        matches.clear();
+        for (Column& column : columns) column.clear();
+    }
+};
+
+class Source {
+  public:
+    [[nodiscard]] virtual std::size_t match_count() const = 0;
+    // Documents can be deleted while a cursor is open.
+    [[nodiscard]] virtual bool may_have_deletions() const = 0;
+    [[nodiscard]] virtual bool is_deleted(MatchId match) const = 0;
+    // Appends to the column of each input a value for each of batch.matches.
+    virtual Steps load(std::span<const Input> inputs, Batch& batch) = 0;
+
+  protected:
+    ~Source() = default;
+};
+
+}  // namespace keel::search::aggregation
