@@ -80,7 +80,9 @@ Result<bool> accept_option(Args& args, Plan& plan, Clauses& clauses) {
 
 }  // namespace
 
-Error bad_arguments(Bytes keyword, Bytes reason) { return Error{fmt::format("Bad arguments for {}: {}", keyword, reason)}; }
+Error bad_arguments(Bytes keyword, Bytes reason) {
+    return Error{fmt::format("Bad arguments for {}: {}", keyword, reason)};
+}
 
 Result<std::size_t> take_count(Args& args, Bytes keyword, std::size_t max) {
     const auto count = parse_unsigned(args.peek());

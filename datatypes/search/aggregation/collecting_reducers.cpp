@@ -41,7 +41,8 @@ class DistinctReducer final : public Reducer {
     void add_group() override { values_.add_group(); }
 
     Steps add(Members members) override {
-        return visit_operands(members, [this](std::uint32_t group, const Value& value) { values_.insert(group, value); });
+        return visit_operands(members,
+                              [this](std::uint32_t group, const Value& value) { values_.insert(group, value); });
     }
 
     Steps finish(std::uint32_t group, Value& result) override {
@@ -153,8 +154,10 @@ class SampleReducer final : public Reducer {
     Steps add(Members members) override {
         return visit_operands(members, [this](std::uint32_t group, const Value& value) {
             auto& [values, seen] = samples_[group];
-            if (++seen <= reduction_.sample_size) values.push_back(value);
-            else if (const std::uint64_t at = random_.below(seen); at < values.size()) values[at] = value;
+            if (++seen <= reduction_.sample_size)
+                values.push_back(value);
+            else if (const std::uint64_t at = random_.below(seen); at < values.size())
+                values[at] = value;
         });
     }
 

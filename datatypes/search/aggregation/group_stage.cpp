@@ -49,7 +49,8 @@ class GroupStage final : public Stage {
 
     template <typename KeyAt>
     [[gnu::noinline]] std::uint32_t add_group(std::uint64_t hash, KeyAt key_at) {
-        for (std::size_t key = 0; key < key_count(); ++key) keys_.push_back(key_at(key).exists() ? key_at(key) : Value::null());
+        for (std::size_t key = 0; key < key_count(); ++key)
+            keys_.push_back(key_at(key).exists() ? key_at(key) : Value::null());
         for (const auto& reducer : reducers_) reducer->add_group();
         return index_.insert(hash);
     }

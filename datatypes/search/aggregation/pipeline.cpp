@@ -19,10 +19,13 @@ std::size_t Workspace::start_batch(std::size_t max_rows) {
 Pipeline::Pipeline(const Plan& plan, Source& source) : work_{.source = source} {
     work_.batch.columns.resize(plan.column_count);
     stages_.push_back(make_scan_stage(work_));
-    stages_.push_back(make_liveness_stage(*stages_.back(), work_));
+    if (plan.cursor) stages_.push_back(make_liveness_stage(*stages_.back(), work_));
     for (const Operation& operation : plan.operations) {
-        stages_.push_back(std::visit([&](const auto& next) { return make_stage(next, *stages_.back(), work_); }, operation));
-        if (std::holds_alternative<Sort>(operation)) stages_.push_back(make_liveness_stage(*stages_.back(), work_));
+        stages_.push_back(
+            std::visit([&](const auto& next) { return make_stage(next, *stages_.back(), work_); }, operation));
+        const bool may_meet_deletions =
+            std::holds_alternative<Sort>(operation) || std::holds_alternative<Load>(operation);
+        if (plan.cursor && may_meet_deletions) stages_.push_back(make_liveness_stage(*stages_.back(), work_));
     }
 }
 

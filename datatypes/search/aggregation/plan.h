@@ -7,6 +7,7 @@
 // Invariants:
 //   1. Exactly one operation writes each column, and it precedes those that read it.
 //   2. An input is loaded just before its first use, so rows that are dropped earlier cost no access to their keys.
+//      With a cursor, it joins an earlier Load if no Sort is in between: a key can change between two of them.
 //   3. No Load follows a Group, and no column that was written before a Group is read after it.
 #pragma once
 
@@ -44,7 +45,15 @@ struct Input {
         matched_terms,  // a list
     };
 
+    // How a field or path of a JSON value is read. It can have several values.
+    enum class Form : std::uint8_t {
+        first,  // for expressions and sorting
+        all,    // for GROUPBY and reducers: a list if there are several
+        text,   // for the reply: as RETURN shows it
+    };
+
     Kind kind = Kind::key;
+    Form form = Form::first;
     std::string name{};
     FieldId field = 0;
     ColumnId column = 0;
@@ -127,6 +136,7 @@ struct Plan {
     QueryOptions options;
     Query query;
     bool has_scores = false;
+    bool has_matched_terms = false;
     std::optional<CursorOptions> cursor;
 
     std::size_t column_count = 0;

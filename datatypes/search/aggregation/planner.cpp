@@ -25,7 +25,9 @@ class Planner {
 
     Status build() {
         for (const Clause& clause : rest_) KEEL_TRY(charge(clause));
-        if (plan_.query.nearest) define_distance(*plan_.query.nearest);
+        if (plan_.query.nearest) {
+            KEEL_TRY(sort_by_distance(*plan_.query.nearest));
+        }
         define_range_distances(plan_.query.root);
         if (plan_.has_scores) scope_.define_input("__score", {.kind = Input::Kind::score});
         while (!rest_.empty() && plan_.column_count <= kMaxProperties) KEEL_TRY(add(take_next()));
@@ -51,6 +53,13 @@ class Planner {
     void define_distance(const VectorClause& vector) {
         if (vector.alias.empty()) return;
         scope_.define_input(vector.alias, {.kind = Input::Kind::distance, .name = vector.alias});
+    }
+
+    Status sort_by_distance(const VectorClause& nearest) {
+        define_distance(nearest);
+        KEEL_TRY(const ColumnId column, scope_.use(nearest.alias));
+        plan_.operations.emplace_back(Sort{.keys = {{.column = column}}});
+        return {};
     }
 
     void define_range_distances(const QueryNode& node) {
@@ -79,8 +88,10 @@ class Planner {
             const Bytes source = without_at_sign(args.next<Bytes>());
             const Bytes name = args.accept("AS") ? args.next<Bytes>() : source;
             if (!args.checked()) return bad_arguments("LOAD", "expected a name after AS");
-            if (source == "*") scope_.load_whole_documents();
-            else scope_.define_loaded(name, source);
+            if (source == "*")
+                scope_.load_whole_documents();
+            else
+                scope_.define_loaded(name, source);
         }
         return {};
     }
@@ -110,7 +121,7 @@ class Planner {
         Group group;
         Scope grouped{plan_, nullptr};
         for (const Bytes name : clause.arguments) {
-            KEEL_TRY(const ColumnId operand, scope_.use(without_at_sign(name)));
+            KEEL_TRY(const ColumnId operand, scope_.use(without_at_sign(name), Input::Form::all));
             KEEL_TRY(const ColumnId column, define_once(grouped, without_at_sign(name)));
             group.operands.push_back(operand);
             group.key_columns.push_back(column);
@@ -133,7 +144,8 @@ class Planner {
         bool is_filtered = false;
         for (const Clause& later : rest_) {
             if (later.kind == Clause::Kind::group || later.kind == Clause::Kind::sort) return kAllRows;
-            if (later.kind == Clause::Kind::limit) return is_filtered ? kAllRows : later.limit.offset + later.limit.count;
+            if (later.kind == Clause::Kind::limit)
+                return is_filtered ? kAllRows : later.limit.offset + later.limit.count;
             is_filtered = is_filtered || later.kind == Clause::Kind::filter;
         }
         return std::nullopt;
@@ -143,7 +155,8 @@ class Planner {
         Sort sort;
         KEEL_TRY(sort.keys, scope_.use_sort_keys(clause.arguments));
         const bool is_paged = has_limit_ || plan_.cursor || clause.limit.count != kAllRows;
-        sort.count = std::min(clause.limit.count, count_needed_rows().value_or(is_paged ? kAllRows : kDefaultSortedRows));
+        sort.count =
+            std::min(clause.limit.count, count_needed_rows().value_or(is_paged ? kAllRows : kDefaultSortedRows));
         plan_.operations.emplace_back(std::move(sort));
         return {};
     }

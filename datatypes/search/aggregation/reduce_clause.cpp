@@ -33,12 +33,12 @@ constexpr ReducerName kReducerNames[] = {
 
 Result<std::vector<Property>> parse_collected_fields(Args& args, Scope& scope) {
     if (!args.accept("FIELDS")) return bad_arguments("COLLECT", "expected FIELDS");
-    if (args.accept("*")) return scope.use_all();
+    if (args.accept("*")) return scope.use_all(Input::Form::all);
     KEEL_TRY(const auto names, take_counted(args, "FIELDS"));
-    if (names.size() == 1 && names[0] == "*") return scope.use_all();
+    if (names.size() == 1 && names[0] == "*") return scope.use_all(Input::Form::all);
     std::vector<Property> fields;
     for (const Bytes name : names) {
-        KEEL_TRY(const ColumnId column, scope.use(without_at_sign(name)));
+        KEEL_TRY(const ColumnId column, scope.use(without_at_sign(name), Input::Form::all));
         fields.push_back({std::string{without_at_sign(name)}, column});
     }
     return fields;
@@ -65,7 +65,7 @@ Status parse_reducer_arguments(Args& args, Bytes name, Scope& scope, Reduction& 
     if (reduction.kind == Reduction::Kind::count) return {};
     if (reduction.kind == Reduction::Kind::collect) return parse_collect(args, scope, reduction);
     if (!args.more()) return bad_arguments(name, "expected a property");
-    KEEL_TRY(reduction.operand, scope.use(without_at_sign(args.next<Bytes>())));
+    KEEL_TRY(reduction.operand, scope.use(without_at_sign(args.next<Bytes>()), Input::Form::all));
     if (reduction.kind == Reduction::Kind::quantile) {
         reduction.quantile = args.next<double>();
         if (!args.checked() || reduction.quantile < 0 || reduction.quantile > 1) {

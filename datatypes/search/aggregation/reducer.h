@@ -27,7 +27,9 @@ class Reducer {
     virtual Steps finish(std::uint32_t group, Value& result) = 0;
 
   protected:
-    [[nodiscard]] const Value& cell(ColumnId column, Member member) const { return work_.batch.columns[column][member.row]; }
+    [[nodiscard]] const Value& cell(ColumnId column, Member member) const {
+        return work_.batch.columns[column][member.row];
+    }
 
     // Calls visit(group, value) for the operands that exist. A list stands for its items.
     template <typename Visit>
@@ -45,8 +47,10 @@ class Reducer {
     template <typename Visit>
     Steps visit_numbers(Members members, Visit visit) {
         return visit_operands(members, [visit](std::uint32_t group, const Value& value) {
-            if (value.is_number()) visit(group, value.number());
-            else if (const auto number = value.to_number()) visit(group, *number);
+            if (value.is_number())
+                visit(group, value.number());
+            else if (const auto number = value.to_number())
+                visit(group, *number);
         });
     }
 

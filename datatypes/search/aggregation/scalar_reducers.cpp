@@ -80,7 +80,8 @@ class NumberReducer final : public ScalarReducer<State> {
     using ScalarReducer<State>::ScalarReducer;
 
     Steps add(Members members) override {
-        return this->visit_numbers(members, [this](std::uint32_t group, double number) { this->states_[group].add(number); });
+        return this->visit_numbers(members,
+                                   [this](std::uint32_t group, double number) { this->states_[group].add(number); });
     }
 };
 

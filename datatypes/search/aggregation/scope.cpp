@@ -29,7 +29,7 @@ void Scope::define_input(Bytes name, Input input) {
     const ColumnId column = define(name);
     if (input.kind == Input::Kind::score || input.kind == Input::Kind::distance) computed_.emplace(name, column);
     input.column = column;
-    pending_.emplace(column, std::move(input));
+    inputs_.emplace(column, std::move(input));
 }
 
 void Scope::define_loaded(Bytes name, Bytes source) {
@@ -40,33 +40,43 @@ void Scope::define_loaded(Bytes name, Bytes source) {
     define_input(name, {.kind = kind, .name = std::string{source}, .field = field.value_or(0)});
 }
 
-void Scope::load_if_pending(ColumnId column) {
-    const auto node = pending_.extract(column);
-    if (!node) return;
+ColumnId Scope::load(Input input) {
     std::vector<Operation>& operations = plan_->operations;
-    if (operations.empty() || !std::holds_alternative<Load>(operations.back())) operations.emplace_back(Load{});
-    std::get<Load>(operations.back()).inputs.push_back(std::move(node.mapped()));
+    Load* target = nullptr;
+    for (auto at = operations.rbegin(); at != operations.rend() && target == nullptr; ++at) {
+        target = std::get_if<Load>(&*at);
+        if (!plan_->cursor || std::holds_alternative<Sort>(*at)) break;  // invariant 2 of Plan
+    }
+    if (target == nullptr) target = &std::get<Load>(operations.emplace_back(Load{}));
+    return target->inputs.emplace_back(std::move(input)).column;
 }
 
-ColumnId Scope::load_unnamed(Input::Kind kind) {
-    const ColumnId column = plan_->column_count++;
-    pending_.emplace(column, Input{.kind = kind, .column = column});
-    load_if_pending(column);
-    return column;
+// Each form of an input has a column of its own.
+ColumnId Scope::load_if_input(ColumnId column, Input::Form form) {
+    const auto found = inputs_.find(column);
+    if (found == inputs_.end()) return column;
+    Input input = found->second;
+    if (definition_->is_json && (input.kind == Input::Kind::field || input.kind == Input::Kind::path))
+        input.form = form;
+    const auto [loaded, is_new] = loaded_.try_emplace({column, input.form}, column);
+    if (!is_new) return loaded->second;
+    if (input.form != Input::Form::first) input.column = loaded->second = plan_->column_count++;
+    return load(std::move(input));
 }
 
-Result<ColumnId> Scope::use(Bytes name) {
+Result<ColumnId> Scope::use(Bytes name, Input::Form form) {
     if (!contains(name)) {
         if (!has_documents()) return Error{fmt::format("Property `{}` not loaded nor in pipeline", abridge(name))};
-        if (name == expression::kMatchedTermsProperty) return load_unnamed(Input::Kind::matched_terms);
+        if (name == expression::kMatchedTermsProperty) {
+            plan_->has_matched_terms = true;
+            return load({.kind = Input::Kind::matched_terms, .column = plan_->column_count++});
+        }
         if (!loads_all_ && name != kKeyProperty && !definition_->find_field(name)) {
             return Error{fmt::format("Property `{}` not loaded nor in schema", abridge(name))};
         }
         define_loaded(name, name);
     }
-    const ColumnId column = properties_[positions_.find(name)->second].column;
-    load_if_pending(column);
-    return column;
+    return load_if_input(properties_[positions_.find(name)->second].column, form);
 }
 
 Result<std::vector<SortKey>> Scope::use_sort_keys(std::span<const Bytes> arguments) {
@@ -81,14 +91,15 @@ Result<std::vector<SortKey>> Scope::use_sort_keys(std::span<const Bytes> argumen
     return keys;
 }
 
-std::vector<Property> Scope::use_all() {
-    for (const Property& property : properties_) load_if_pending(property.column);
-    return properties_;
+std::vector<Property> Scope::use_all(Input::Form form) {
+    std::vector<Property> used = properties_;
+    for (Property& property : used) property.column = load_if_input(property.column, form);
+    return used;
 }
 
 void Scope::use_as_outputs() {
-    plan_->outputs = use_all();
-    if (loads_all_) plan_->document = load_unnamed(Input::Kind::document);
+    plan_->outputs = use_all(Input::Form::text);
+    if (loads_all_) plan_->document = load({.kind = Input::Kind::document, .column = plan_->column_count++});
 }
 
 }  // namespace keel::search::aggregation

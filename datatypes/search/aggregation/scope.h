@@ -26,22 +26,23 @@ class Scope {
     void load_whole_documents() { loads_all_ = true; }
 
     // These append a Load to the plan if the values are not there yet.
-    Result<ColumnId> use(Bytes name);
+    Result<ColumnId> use(Bytes name, Input::Form form = Input::Form::first);
     // Names, each optionally followed by ASC or DESC.
     Result<std::vector<SortKey>> use_sort_keys(std::span<const Bytes> arguments);
-    std::vector<Property> use_all();
+    std::vector<Property> use_all(Input::Form form);
     void use_as_outputs();
 
   private:
     void bind(Bytes name, ColumnId column);
-    void load_if_pending(ColumnId column);
-    ColumnId load_unnamed(Input::Kind kind);
+    ColumnId load_if_input(ColumnId column, Input::Form form);
+    ColumnId load(Input input);
 
     Plan* plan_;
     const Definition* definition_;
     std::vector<Property> properties_;
     std::map<std::string, std::size_t, std::less<>> positions_;  // in properties_
-    std::map<ColumnId, Input> pending_;
+    std::map<ColumnId, Input> inputs_;
+    std::map<std::pair<ColumnId, Input::Form>, ColumnId> loaded_;
     std::map<std::string, ColumnId, std::less<>> computed_;  // the score and the distances
     bool loads_all_ = false;
 };

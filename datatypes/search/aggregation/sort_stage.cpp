@@ -106,11 +106,14 @@ class SortStage final : public Stage {
     void store_row(std::size_t row, std::uint32_t slot) {
         const auto transfer = [&](auto& from, auto& to) {
             if (from.empty()) return;
-            if (slot == slot_count_) to.push_back(std::move(from[row]));
-            else to[slot] = std::move(from[row]);
+            if (slot == slot_count_)
+                to.push_back(std::move(from[row]));
+            else
+                to[slot] = std::move(from[row]);
         };
         transfer(work_.batch.matches, matches_);
-        for (ColumnId column = 0; column < columns_.size(); ++column) transfer(work_.batch.columns[column], columns_[column]);
+        for (ColumnId column = 0; column < columns_.size(); ++column)
+            transfer(work_.batch.columns[column], columns_[column]);
         if (slot == slot_count_) ++slot_count_;
     }
 
@@ -127,7 +130,8 @@ class SortStage final : public Stage {
     void emit(std::uint32_t slot) {
         if (slot < matches_.size()) work_.batch.matches.push_back(matches_[slot]);
         for (ColumnId column = 0; column < columns_.size(); ++column) {
-            if (slot < columns_[column].size()) work_.batch.columns[column].push_back(std::move(columns_[column][slot]));
+            if (slot < columns_[column].size())
+                work_.batch.columns[column].push_back(std::move(columns_[column][slot]));
         }
     }
 

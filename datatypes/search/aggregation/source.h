@@ -33,7 +33,7 @@ class Source {
     // Documents can be deleted while a cursor is open.
     [[nodiscard]] virtual bool may_have_deletions() const = 0;
     [[nodiscard]] virtual bool is_deleted(MatchId match) const = 0;
-    // Appends to the column of each input a value for each of batch.matches.
+    // Appends to the column of each input a value for each of batch.matches. Those of a deleted document are not used.
     virtual Steps load(std::span<const Input> inputs, Batch& batch) = 0;
 
   protected:

@@ -4,8 +4,10 @@
 // a query keeps their positions within 32 bits.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -22,14 +24,28 @@ class PagedVector {
     const T& operator[](std::size_t at) const { return pages_[at / kPageItems][at % kPageItems]; }
 
     void push_back(T item) {
-        if (size_ % kPageItems == 0) pages_.emplace_back().reserve(size_ == 0 ? kFirstItems : kPageItems);
-        pages_.back().push_back(std::move(item));
+        open_page().push_back(std::move(item));
         ++size_;
+    }
+
+    void append(std::span<const T> items) {
+        while (!items.empty()) {
+            std::vector<T>& page = open_page();
+            const auto part = items.first(std::min(items.size(), kPageItems - page.size()));
+            page.insert(page.end(), part.begin(), part.end());
+            size_ += static_cast<std::uint32_t>(part.size());
+            items = items.subspan(part.size());
+        }
     }
 
   private:
     static constexpr std::size_t kFirstItems = 32;
     static constexpr std::size_t kPageItems = 2048;
+
+    std::vector<T>& open_page() {
+        if (size_ % kPageItems == 0) pages_.emplace_back().reserve(size_ == 0 ? kFirstItems : kPageItems);
+        return pages_.back();
+    }
 
     std::vector<std::vector<T>> pages_;
     std::uint32_t size_ = 0;

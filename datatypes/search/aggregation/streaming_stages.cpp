@@ -78,7 +78,8 @@ Steps evaluate_rows(const Apply& apply, Workspace& work) {
     expression::Evaluator evaluator;
     std::vector<Column>& columns = work.batch.columns;
     for (std::size_t row = 0; row < work.batch.size; ++row) {
-        auto result = evaluator.evaluate(apply.formula, [&](std::size_t at) { return columns[apply.operands[at]][row]; });
+        auto result =
+            evaluator.evaluate(apply.formula, [&](std::size_t at) { return columns[apply.operands[at]][row]; });
         if (!result) co_await work.fail(result.error());
         columns[apply.column].push_back(result->is_missing() ? Value::null() : *std::move(result));
         if (work.meter.add(evaluator.cost())) co_await kEndOfStep;
@@ -89,7 +90,9 @@ class LimitStage final : public Stage {
   public:
     LimitStage(const Limit& limit, Stage& input, Workspace& work) : rest_(limit), input_(input), work_(work) {}
 
-    [[nodiscard]] bool has_ended() const override { return input_.has_ended() || (rest_.count == 0 && !rest_.reads_all); }
+    [[nodiscard]] bool has_ended() const override {
+        return input_.has_ended() || (rest_.count == 0 && !rest_.reads_all);
+    }
 
     Steps pull(std::size_t max_rows) override {
         if (rest_.offset == 0 && rest_.count != 0) {
@@ -115,7 +118,8 @@ StagePointer make_scan_stage(Workspace& work) { return std::make_unique<ScanStag
 StagePointer make_liveness_stage(Stage& input, Workspace& work) {
     return make_transform_stage(input, work, [&work] {
         const auto is_live = [&](std::size_t row) { return !work.source.is_deleted(work.batch.matches[row]); };
-        if (!work.batch.matches.empty() && work.source.may_have_deletions()) work.total -= keep_rows(work.batch, is_live);
+        if (!work.batch.matches.empty() && work.source.may_have_deletions())
+            work.total -= keep_rows(work.batch, is_live);
         return Steps{};
     });
 }

@@ -96,6 +96,7 @@ void add_commands(Registry& registry) {
     registry.add(kIndexCommands);
     registry.add(kDropCommands);
     registry.add(kSearchCommands);
+    registry.add(kAggregateCommands);
 }
 
 }  // namespace keel::search

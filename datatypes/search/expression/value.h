@@ -106,6 +106,7 @@ class ListBuilder {
 
     void add(Value item);
     [[nodiscard]] std::size_t size() const { return items_.size(); }
+    [[nodiscard]] std::size_t bytes() const { return bytes_; }
     [[nodiscard]] Value finish(Value::Kind kind = Value::Kind::list);
 
   private:

@@ -93,6 +93,7 @@ void Catalog::drop(Index& index) {
     const Database* const db = &index.db();
     DatabaseIndexes& group = groups_.at(db);
     index.drop();
+    cursors.close_all(index);
     busy_.erase(&index);
     for (const Bytes prefix : index.prefixes()) {
         group.by_prefix.erase(std::find_if(group.by_prefix.lower_bound(prefix), group.by_prefix.end(),

@@ -12,6 +12,7 @@
 #include <map>
 #include <set>
 
+#include "datatypes/search/index/cursors.h"
 #include "datatypes/search/index/index.h"
 #include "datatypes/search/index/unsupported_indexes.h"
 
@@ -55,6 +56,7 @@ class Catalog final : private KeyObserver {
     [[nodiscard]] UnsupportedIndexes& unsupported() { return unsupported_; }
     [[nodiscard]] const UnsupportedIndexes& unsupported() const { return unsupported_; }
     [[nodiscard]] Totals totals() const;
+    [[nodiscard]] LazyFree& lazy_free() const { return lazy_free_; }
     // Memory that step() will free. It should not cause evictions.
     [[nodiscard]] std::size_t uncounted_bytes() const;
 
@@ -72,6 +74,7 @@ class Catalog final : private KeyObserver {
 
     std::function<MemoryState()> memory_state = [] { return MemoryState::available; };
     Counters counters;
+    Cursors cursors;
 
   private:
     struct DatabaseIndexes {

@@ -26,7 +26,8 @@ std::string aggregate(Bytes clauses, TableSource& source, std::size_t max_rows =
         REQUIRE(pipeline.batch().size <= max_rows);
         for (std::size_t row = 0; row < pipeline.batch().size; ++row) {
             std::string& text = rows.emplace_back();
-            for (const Property& output : plan->outputs) text += " " + show_value(pipeline.batch().columns[output.column][row]);
+            for (const Property& output : plan->outputs)
+                text += " " + show_value(pipeline.batch().columns[output.column][row]);
         }
     }
     return fmt::format("{}:{}", pipeline.total(), fmt::join(rows, ";"));
@@ -74,7 +75,8 @@ TEST_CASE("aggregation: reducers") {
     CHECK(reduce_all("COUNT_DISTINCT 1 @g REDUCE COUNT_DISTINCTISH 1 @n") == "2 6");
     CHECK(std::stod(reduce_all("COUNT_DISTINCTISH 1 @n", 20'000)) == Approx(20'000).epsilon(0.03));
     CHECK(reduce_all("QUANTILE 2 @n 0 REDUCE QUANTILE 2 @n 0.07 REDUCE QUANTILE 2 @n 1", 10'000) == "0 699 9999");
-    CHECK(reduce_all("FIRST_VALUE 1 @m REDUCE FIRST_VALUE 3 @n BY @m REDUCE FIRST_VALUE 4 @n BY @g DESC") == "null 1 1");
+    CHECK(reduce_all("FIRST_VALUE 1 @m REDUCE FIRST_VALUE 3 @n BY @m REDUCE FIRST_VALUE 4 @n BY @g DESC") ==
+          "null 1 1");
     CHECK(reduce_all("RANDOM_SAMPLE 2 @n 9", 3) == "[0 1 2]");
     CHECK(reduce_all("RANDOM_SAMPLE 2 @n 5", 1000) != "[0 1 2 3 4]");
     CHECK(reduce_all("COLLECT 11 FIELDS 2 @n @m SORTBY 2 @n DESC LIMIT 1 2") == "[[n 4 m [4 5]] [n 3]]");
@@ -89,7 +91,7 @@ TEST_CASE("aggregation: each item of a list is grouped and reduced") {
 
 TEST_CASE("aggregation: a sorted row is skipped if its document is deleted before it is read") {
     TableSource source{3, sample_cell};
-    const auto plan = plan_of("SORTBY 2 @n DESC");
+    const auto plan = plan_of("SORTBY 2 @n DESC WITHCURSOR");
     Pipeline pipeline{*plan, source};
     pipeline.pull(1).finish();
     source.deleted.insert(1);
@@ -133,7 +135,8 @@ TEST_CASE("aggregation: sorting and grouping agree with the standard library") {
         const auto result = aggregate(fmt::format("LOAD 1 @n SORTBY 2 @g {} MAX {}", direction, count), source, 77);
         CHECK((result == fmt::format("20000: {}", fmt::join(sorted, "; "))));
     }
-    const auto result = aggregate(fmt::format("GROUPBY 1 @g REDUCE TOLIST 1 @n SORTBY 2 @g {} MAX 20000", direction), source);
+    const auto result =
+        aggregate(fmt::format("GROUPBY 1 @g REDUCE TOLIST 1 @n SORTBY 2 @g {} MAX 20000", direction), source);
     CHECK((result == fmt::format("{}: {}", groups.size(), fmt::join(groups, "; "))));
 }
 
@@ -143,8 +146,9 @@ TEST_CASE("aggregation: bad arguments are named") {
     CHECK(aggregate("GROUPBY 1 @g REDUCE COUNT 0 AS g") == "Property `g` specified more than once");
     CHECK(aggregate("LIMIT 0 1 X") == "Unknown argument `X` at position 4");
     CHECK(aggregate("APPLY @g+1 AS x") == "Could not convert a value to a number in `+`");
-    for (const Bytes clauses : {"LOAD 2 a", "LOAD 2 a AS", "GROUPBY 0 LOAD *", "REDUCE COUNT 0", "SORTBY 0", "LIMIT -1 1",
-                                "GROUPBY 0 REDUCE SUM 0", "GROUPBY 0 REDUCE QUANTILE 2 @n 2", "WITHCURSOR COUNT x"}) {
+    for (const Bytes clauses :
+         {"LOAD 2 a", "LOAD 2 a AS", "GROUPBY 0 LOAD *", "REDUCE COUNT 0", "SORTBY 0", "LIMIT -1 1",
+          "GROUPBY 0 REDUCE SUM 0", "GROUPBY 0 REDUCE QUANTILE 2 @n 2", "WITHCURSOR COUNT x"}) {
         CHECK_THAT(aggregate(clauses), Catch::StartsWith("Bad arguments for "));
     }
 }

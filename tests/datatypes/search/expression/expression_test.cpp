@@ -37,44 +37,82 @@ std::string repeat_text(Bytes text, std::size_t count) {
 }
 
 TEST_CASE("search expression: operators have the precedence of C, and ^ groups from the right") {
-    check_results({{"1 + 2 * 3", "7"}, {"(1+2)*3", "9"}, {"@n-1-1", "3"}, {"8/2*2", "8"}, {"2^3^2", "512"},
-                   {"2^-1", "0.5"}, {"-@n % 3", "-2"}, {"1 || 0 && 0", "1"}, {"1 < 2 == 1", "1"}, {"!0 + 1", "2"}});
+    check_results({{"1 + 2 * 3", "7"},
+                   {"(1+2)*3", "9"},
+                   {"@n-1-1", "3"},
+                   {"8/2*2", "8"},
+                   {"2^3^2", "512"},
+                   {"2^-1", "0.5"},
+                   {"-@n % 3", "-2"},
+                   {"1 || 0 && 0", "1"},
+                   {"1 < 2 == 1", "1"},
+                   {"!0 + 1", "2"}});
 }
 
 TEST_CASE("search expression: numbers have 12 digits unless they are integers") {
-    check_results({{"1/3", "0.333333333333"}, {"2^62", "4611686018427387904"}, {"2^63", "9.22337203685e+18"},
-                   {"-1/0", "-inf"}, {"inf-inf", "nan"}, {"ceil(-.5)", "0"}, {"sqrt('a')", "nan"}, {"LOG2(8)", "3"}});
+    check_results({{"1/3", "0.333333333333"},
+                   {"2^62", "4611686018427387904"},
+                   {"2^63", "9.22337203685e+18"},
+                   {"-1/0", "-inf"},
+                   {"inf-inf", "nan"},
+                   {"ceil(-.5)", "0"},
+                   {"sqrt('a')", "nan"},
+                   {"LOG2(8)", "3"}});
 }
 
 TEST_CASE("search expression: a string is converted only when it meets a number") {
-    check_results({{"'10' < '9'", "1"}, {"'10' < 9", "0"}, {"'2' * '3'", "6"}, {"'a' == 0", "0"}, {"$p", "1 + @n"},
+    check_results({{"'10' < '9'", "1"},
+                   {"'10' < 9", "0"},
+                   {"'2' * '3'", "6"},
+                   {"'a' == 0", "0"},
+                   {"$p", "1 + @n"},
                    {"'a' < 0", "Could not convert a value to a number in `<`"}});
 }
 
 TEST_CASE("search expression: a missing property satisfies no comparison") {
-    check_results({{"@x + 1", "missing"}, {"@x != 1", "missing"}, {"!(@x < 1)", "missing"}, {"@x == NULL", "1"},
-                   {"exists(@x)", "0"}, {"@x > 1 || @n > 1", "1"}, {"format('%s', @x)", "(null)"}});
+    check_results({{"@x + 1", "missing"},
+                   {"@x != 1", "missing"},
+                   {"!(@x < 1)", "missing"},
+                   {"@x == NULL", "1"},
+                   {"exists(@x)", "0"},
+                   {"@x > 1 || @n > 1", "1"},
+                   {"format('%s', @x)", "(null)"}});
 }
 
 TEST_CASE("search expression: operands that do not matter are not evaluated") {
-    check_results({{"0 && 'a' + 1", "0"}, {"2 || 'a' + 1", "1"}, {"case(@n, 'y', 'a' + 1)", "y"},
+    check_results({{"0 && 'a' + 1", "0"},
+                   {"2 || 'a' + 1", "1"},
+                   {"case(@n, 'y', 'a' + 1)", "y"},
                    {"1 + case(@x, 'a' + 1, case(0, 1, 2))", "3"}});
 }
 
 TEST_CASE("search expression: functions of strings") {
-    check_results({{R"(upper('it\'s'))", "IT'S"}, {"lower(1)", "null"}, {"strlen('abc')", "3"},
-                   {"contains('banana', 'an')", "2"}, {"contains('ab', '')", "3"}, {"startswith('ab', 'a')", "1"},
-                   {"substr('hello', -3, 2)", "ll"}, {"substr('hello', 1, -1)", "ell"}, {"substr('a', inf, -inf)", ""},
-                   {"format('%s%% %s', @n, split('a, b'))", "5% a,b"}, {"split('-a;;b-', ';', '-')", "[a b]"},
+    check_results({{R"(upper('it\'s'))", "IT'S"},
+                   {"lower(1)", "null"},
+                   {"strlen('abc')", "3"},
+                   {"contains('banana', 'an')", "2"},
+                   {"contains('ab', '')", "3"},
+                   {"startswith('ab', 'a')", "1"},
+                   {"substr('hello', -3, 2)", "ll"},
+                   {"substr('hello', 1, -1)", "ell"},
+                   {"substr('a', inf, -inf)", ""},
+                   {"format('%s%% %s', @n, split('a, b'))", "5% a,b"},
+                   {"split('-a;;b-', ';', '-')", "[a b]"},
                    {"format('%s')", "Not enough arguments for the format in `format`"}});
 }
 
 TEST_CASE("search expression: functions of times and positions") {
-    check_results({{"timefmt(1709210096)", "2024-02-29T12:34:56Z"}, {"parsetime('2024-02-29T12:34:56Z')", "1709210096"},
-                   {"timefmt(month(1709210096))", "2024-02-01T00:00:00Z"}, {"timefmt(hour(1709210096), '%T')", "12:00:00"},
-                   {"dayofyear(1709210096)", "59"}, {"monthofyear(1709210096)", "1"}, {"year(inf)", "null"},
-                   {"parsetime('1970-01-01 02 +0100', '%F %H %z')", "3600"}, {"geodistance('0,0', 0, 1)", "111226.3"},
-                   {"geodistance(0, 1, '0, 0')", "111226.3"}, {"geodistance(0, 1, 2)", "nan"}});
+    check_results({{"timefmt(1709210096)", "2024-02-29T12:34:56Z"},
+                   {"parsetime('2024-02-29T12:34:56Z')", "1709210096"},
+                   {"timefmt(month(1709210096))", "2024-02-01T00:00:00Z"},
+                   {"timefmt(hour(1709210096), '%T')", "12:00:00"},
+                   {"dayofyear(1709210096)", "59"},
+                   {"monthofyear(1709210096)", "1"},
+                   {"year(inf)", "null"},
+                   {"parsetime('1970-01-01 02 +0100', '%F %H %z')", "3600"},
+                   {"geodistance('0,0', 0, 1)", "111226.3"},
+                   {"geodistance(0, 1, '0, 0')", "111226.3"},
+                   {"geodistance(0, 1, 2)", "nan"}});
 }
 
 TEST_CASE("search expression: a syntax error names its offset") {

@@ -12,7 +12,8 @@ inline std::string show_value(const Value& value) {
     if (value.is_number()) return number_text(value.number());
     if (value.is_string()) return std::string{value.string()};
     std::string out = "[";
-    for (Bytes separator; const Value& item : value.items()) out.append(std::exchange(separator, " ")).append(show_value(item));
+    for (Bytes separator; const Value& item : value.items())
+        out.append(std::exchange(separator, " ")).append(show_value(item));
     return out + "]";
 }
 

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The ids, owners and expiry of cursors.
+#include "datatypes/search/index/cursors.h"
+
+#include <algorithm>
+
+#include "protocol/base/random.h"
+
+namespace keel::search {
+namespace {
+
+constexpr ErrorText kCursorNotFound{"Cursor not found"};
+constexpr ErrorText kCursorIsBusy{"TRYAGAIN Another client is reading this cursor"};
+constexpr ErrorText kTooManyCursors{"Too many cursors allocated for index: the limit is 128"};
+
+// Random, so that an id from before a restart or a failover is not found. Lua and 32-bit clients can hold it.
+Cursors::Id draw_cursor_id() {
+    std::array<std::uint8_t, sizeof(std::uint32_t)> bytes{};
+    fill_secret(bytes);
+    return 1 + std::bit_cast<std::uint32_t>(bytes) % INT32_MAX;
+}
+
+}  // namespace
+
+Cursors::Cursor* Cursors::find(const Index& index, Id id) {
+    const auto table = tables_.find(&index);
+    if (table == tables_.end()) return nullptr;
+    const auto found = table->second.find(id);
+    return found == table->second.end() || found->second.state.expired() ? nullptr : &found->second;
+}
+
+Result<Cursors::Id> Cursors::open(const Index& index, Bytes user, const State& state, std::int64_t expires_us) {
+    auto& table = tables_[&index];
+    std::erase_if(table, [](const auto& item) { return item.second.state.expired(); });
+    if (table.size() == kMaxCursorsPerIndex) return kTooManyCursors;
+    Id id = draw_cursor_id();
+    while (table.contains(id)) id = draw_cursor_id();
+    table.emplace(id, Cursor{std::string{user}, state});
+    put_back(index, id, expires_us);
+    return id;
+}
+
+Result<Cursors::State> Cursors::take(const Index& index, Id id, Bytes user) {
+    Cursor* cursor = find(index, id);
+    if (cursor == nullptr || cursor->user != user) return kCursorNotFound;
+    if (cursor->idle_state == nullptr) return kCursorIsBusy;
+    return std::exchange(cursor->idle_state, nullptr);
+}
+
+void Cursors::put_back(const Index& index, Id id, std::int64_t expires_us) {
+    Cursor* cursor = find(index, id);
+    if (cursor == nullptr) return;
+    cursor->idle_state = cursor->state.lock();
+    cursor->expires_us = expires_us;
+    next_expiry_us_ = std::min(next_expiry_us_, expires_us);
+}
+
+Status Cursors::close(const Index& index, Id id, Bytes user) {
+    const Cursor* cursor = find(index, id);
+    if (cursor == nullptr || cursor->user != user) return kCursorNotFound;
+    tables_[&index].erase(id);
+    return {};
+}
+
+void Cursors::close_expired(std::int64_t now_us) {
+    if (now_us < next_expiry_us_) return;
+    next_expiry_us_ = INT64_MAX;
+    for (auto& [index, table] : tables_) {
+        for (auto& [id, cursor] : table) {
+            if (cursor.expires_us <= now_us)
+                cursor.idle_state.reset();
+            else
+                next_expiry_us_ = std::min(next_expiry_us_, cursor.expires_us);
+        }
+    }
+}
+
+}  // namespace keel::search

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Cursors: the aggregations that wait for FT.CURSOR READ.
+//
+//     open() ─> idle ── take() ─> being read ── put_back() ─> idle
+//
+// Invariant: while a cursor is being read, only that command owns its aggregation. So a command that ends in any other
+// way than put_back(), such as by an error or a disconnection, also ends the cursor.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "protocol/base/result.h"
+
+namespace keel {
+struct Context;
+}
+
+namespace keel::search {
+
+class Index;
+namespace aggregation {
+class Aggregation;
+}
+
+inline constexpr std::size_t kMaxCursorsPerIndex = 128;
+
+// Times are those of the steady clock.
+class Cursors {
+  public:
+    using Id = std::int64_t;
+    using State = std::shared_ptr<aggregation::Aggregation>;
+
+    Result<Id> open(const Index& index, Bytes user, const State& state, std::int64_t expires_us);
+    Result<State> take(const Index& index, Id id, Bytes user);
+    // Does nothing if the cursor was closed meanwhile.
+    void put_back(const Index& index, Id id, std::int64_t expires_us);
+    Status close(const Index& index, Id id, Bytes user);
+    void close_all(const Index& index) { tables_.erase(&index); }
+    void close_expired(std::int64_t now_us);
+
+    // The name of the ACL user of a request.
+    std::function<Bytes(const Context&)> user_of = [](const Context&) { return Bytes{}; };
+
+  private:
+    struct Cursor {
+        std::string user;
+        State::weak_type state;
+        State idle_state{};
+        std::int64_t expires_us = 0;
+    };
+
+    // Null if it has ended.
+    Cursor* find(const Index& index, Id id);
+
+    std::map<const Index*, std::map<Id, Cursor>> tables_;
+    std::int64_t next_expiry_us_ = INT64_MAX;  // no cursor expires earlier
+};
+
+}  // namespace keel::search
