@@ -68,6 +68,8 @@ KEEL_AVX2_FMA float dot_float_avx2(const char* a, const char* b, std::size_t byt
 KEEL_AVX2_FMA std::int32_t dot_int8_avx2(const char* a, const char* b, std::size_t bytes) {
     __m256i sum = _mm256_setzero_si256();
     std::size_t at = 0;
+
+#pragma GCC unroll 4
     for (; at + 32 <= bytes; at += 32) {
         const __m256i x = _mm256_loadu_si256(reinterpret_cast<const __m256i_u*>(a + at));
         const __m256i y = _mm256_loadu_si256(reinterpret_cast<const __m256i_u*>(b + at));
@@ -75,6 +77,13 @@ KEEL_AVX2_FMA std::int32_t dot_int8_avx2(const char* a, const char* b, std::size
         sum = _mm256_add_epi32(sum, _mm256_madd_epi16(pairs, _mm256_set1_epi16(1)));
     }
     __m128i half = _mm_add_epi32(_mm256_castsi256_si128(sum), _mm256_extracti128_si256(sum, 1));
+    if (at + 16 <= bytes) {
+        const __m128i x = _mm_loadu_si128(reinterpret_cast<const __m128i_u*>(a + at));
+        const __m128i y = _mm_loadu_si128(reinterpret_cast<const __m128i_u*>(b + at));
+        const __m128i pairs = _mm_maddubs_epi16(_mm_abs_epi8(x), _mm_sign_epi8(y, x));
+        half = _mm_add_epi32(half, _mm_madd_epi16(pairs, _mm_set1_epi16(1)));
+        at += 16;
+    }
     half = _mm_add_epi32(half, _mm_unpackhi_epi64(half, half));
     return _mm_cvtsi128_si32(half) + _mm_extract_epi32(half, 1) + dot_int8_scalar(a + at, b + at, bytes - at);
 }

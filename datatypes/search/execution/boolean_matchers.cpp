@@ -57,19 +57,44 @@ std::uint32_t min_distance(std::span<const std::uint32_t> a, std::span<const std
     return distance;
 }
 
+double spread_of(const PlaceLists& lists, unsigned bits) {
+    double sum = 0;
+    for (std::size_t i = 1; i < lists.size(); ++i) sum += std::pow(min_distance(lists[i - 1], lists[i], bits), 2);
+    return std::max(1.0, std::floor(std::sqrt(sum)));
+}
+
+// add(i) appends to places[i].
+template <typename Add>
+PlaceLists gather_places(std::vector<Places>& places, std::size_t count, Add add) {
+    PlaceLists lists;
+    places.resize(count);
+    for (std::size_t i = 0; i < count; ++i) {
+        places[i].clear();
+        add(i);
+        if (!std::ranges::is_sorted(places[i])) std::ranges::sort(places[i]);
+        if (!places[i].empty()) lists.emplace_back(places[i]);
+    }
+    return lists;
+}
+
 class IntersectionMatcher final : public Matcher {
   public:
     IntersectionMatcher(std::vector<MatcherPtr> operands, Proximity proximity)
         : operands_(std::move(operands)), proximity_(proximity) {
         for (const MatcherPtr& operand : operands_) by_selectivity_.push_back(operand.get());
         std::ranges::sort(by_selectivity_, {}, &Matcher::max_matches);
+        is_leaf = false;
         max_matches = by_selectivity_.front()->max_matches;
     }
 
+    // A few rounds are cheaper than a window in which nothing matches.
     DocId seek(DocId from) override {
-        for (Matcher* const operand : by_selectivity_) {
-            from = operand->seek(from);
-            if (from == kNoDoc) break;
+        constexpr int kMaxRounds = 8;
+        for (int round = 0; round < (has_only_leaves_ ? kMaxRounds : 1); ++round) {
+            const DocId first = from = by_selectivity_.front()->seek(from);
+            for (std::size_t i = 1; i < by_selectivity_.size() && from != kNoDoc; ++i)
+                from = by_selectivity_[i]->seek(from);
+            if (from == first || from == kNoDoc) break;
         }
         return from;
     }
@@ -91,25 +116,12 @@ class IntersectionMatcher final : public Matcher {
         for (const MatcherPtr& operand : operands_) operand->add_places(doc, places);
     }
 
-    double spread(DocId doc) override {
-        const PlaceLists lists = places_in(doc);
-        double sum = 0;
-        for (std::size_t i = 1; i < lists.size(); ++i)
-            sum += std::pow(min_distance(lists[i - 1], lists[i], proximity_.field_bits), 2);
-        return std::max(1.0, std::floor(std::sqrt(sum)));
-    }
+    double spread(DocId doc) override { return spread_of(places_in(doc), proximity_.field_bits); }
 
   private:
     PlaceLists places_in(DocId doc) {
-        PlaceLists lists;
-        places_.resize(operands_.size());
-        for (std::size_t i = 0; i < operands_.size(); ++i) {
-            places_[i].clear();
-            operands_[i]->add_places(doc, places_[i]);
-            if (!std::ranges::is_sorted(places_[i])) std::ranges::sort(places_[i]);
-            if (!places_[i].empty()) lists.emplace_back(places_[i]);
-        }
-        return lists;
+        return gather_places(places_, operands_.size(),
+                             [&](std::size_t i) { operands_[i]->add_places(doc, places_[i]); });
     }
 
     bool is_near(DocId doc) {
@@ -123,6 +135,7 @@ class IntersectionMatcher final : public Matcher {
     std::vector<MatcherPtr> operands_;
     absl::InlinedVector<Matcher*, 4> by_selectivity_;
     const Proximity proximity_;
+    const bool has_only_leaves_ = std::ranges::all_of(operands_, &Matcher::is_leaf);  // or the rounds would multiply
     std::vector<Places> places_;
 };
 
@@ -147,7 +160,9 @@ struct Alternative {
 
 class UnionMatcher final : public Matcher {
   public:
-    UnionMatcher(std::vector<MatcherPtr> operands, bool scores_best) : scores_best_(scores_best) {
+    UnionMatcher(std::vector<MatcherPtr> operands, bool scores_best, unsigned field_bits)
+        : scores_best_(scores_best), field_bits_(field_bits) {
+        is_leaf = false;
         max_matches = 0;
         operands_.reserve(operands.size());
         for (MatcherPtr& operand : operands) {
@@ -180,6 +195,11 @@ class UnionMatcher final : public Matcher {
         for (const Alternative& operand : operands_) operand.add_places(doc, places);
     }
 
+    double spread(DocId doc) override {
+        const auto add = [&](std::size_t i) { operands_[i].add_places(doc, places_[i]); };
+        return spread_of(gather_places(places_, operands_.size(), add), field_bits_);
+    }
+
   private:
     void score_best(const Window& window, const Mask& mask, Scores& scores) const {
         const auto best = std::make_unique<Scores>();
@@ -194,6 +214,8 @@ class UnionMatcher final : public Matcher {
 
     std::vector<Alternative> operands_;
     const bool scores_best_;
+    const unsigned field_bits_;
+    std::vector<Places> places_;
 };
 
 class NegationMatcher final : public Matcher {
@@ -230,8 +252,8 @@ MatcherPtr match_all_of(std::vector<MatcherPtr> operands, Proximity proximity) {
     return std::make_unique<IntersectionMatcher>(std::move(operands), proximity);
 }
 
-MatcherPtr match_any_of(std::vector<MatcherPtr> operands, bool scores_best) {
-    return std::make_unique<UnionMatcher>(std::move(operands), scores_best);
+MatcherPtr match_any_of(std::vector<MatcherPtr> operands, bool scores_best, unsigned field_bits) {
+    return std::make_unique<UnionMatcher>(std::move(operands), scores_best, field_bits);
 }
 
 MatcherPtr match_not(MatcherPtr operand) { return std::make_unique<NegationMatcher>(std::move(operand)); }

@@ -20,7 +20,7 @@ struct Proximity {
 // The operands are in the order of the query.
 [[nodiscard]] MatcherPtr match_all_of(std::vector<MatcherPtr> operands, Proximity proximity = {});
 // `scores_best`: the score is that of the best operand, and not the sum.
-[[nodiscard]] MatcherPtr match_any_of(std::vector<MatcherPtr> operands, bool scores_best);
+[[nodiscard]] MatcherPtr match_any_of(std::vector<MatcherPtr> operands, bool scores_best, unsigned field_bits);
 [[nodiscard]] MatcherPtr match_not(MatcherPtr operand);
 // Matches every document, and scores those that the operand matches.
 [[nodiscard]] MatcherPtr match_optionally(MatcherPtr operand);

@@ -41,6 +41,7 @@ class Matcher {
     virtual double spread(DocId /*doc*/) { return 1; }
 
     std::size_t max_matches = kNoDoc;
+    bool is_leaf = true;  // its seek() calls no other one
 };
 
 using MatcherPtr = std::unique_ptr<Matcher>;

@@ -72,7 +72,7 @@ Steps Planner::plan_operands(const QueryNode& node, Scope scope, MatcherPtr& out
         out =
             match_all_of(std::move(operands), {schema_.text_field_bits(), node.slop, node.is_in_order, node.is_phrase});
     else if (node.kind == NodeKind::alternatives)
-        out = match_any_of(std::move(operands), scoring_.scorer() == Scorer::dismax);
+        out = match_any_of(std::move(operands), scoring_.scorer() == Scorer::dismax, schema_.text_field_bits());
     else
         out = (node.kind == NodeKind::negation ? match_not : match_optionally)(std::move(operands.front()));
 }
@@ -145,27 +145,26 @@ Steps Planner::plan_terms(const QueryNode& node, double weight, MatcherPtr& out)
 // ---- Lists of documents
 
 Steps Planner::plan_range(const QueryNode& node, std::size_t candidates, MatcherPtr& out) {
-    constexpr std::size_t kListedPerStep = 512;
     const NumberIndex& numbers = *contents_.field(node.field).numbers;
     std::optional<zset::geo::Area> area;
     if (node.kind == NodeKind::circle)
         area = zset::geo::Area::circle({node.circle.longitude, node.circle.latitude}, node.circle.radius_m);
     const std::vector<NumericRange> ranges = area ? ranges_covering(*area) : std::vector<NumericRange>(1, node.range);
     const bool has_slow_test = area || numbers.has_lists();
-    std::size_t budget = has_slow_test ? candidates / 4 : std::min(candidates / 8, contents_.size() / 32);
-    auto list = std::make_unique<ListMatcher>();
-    for (const NumericRange range : ranges) {
-        for (auto at = numbers.ordered().lower_bound({range.min, 0});
-             at != numbers.ordered().end() && at->value <= range.max; ++at) {
-            if (budget-- == 0) {
-                cost_ns_ += (has_slow_test ? kAreaTestNs : 1) * static_cast<double>(numbers.ordered().size());
-                out = area ? match_area(numbers, *area) : match_range(numbers, range);
-                co_return;
-            }
-            if (!area || area->within(at->value)) list->add(at->doc);
-            if (budget % kListedPerStep == 0) co_await kEndOfStep;
-        }
+    const std::size_t max_listed = has_slow_test ? candidates / 2 : std::min(candidates, contents_.size() / 8);
+    std::size_t listed = 0;
+    for (const NumericRange range : ranges) listed += numbers.ordered().estimate(range.min, range.max, max_listed);
+    if (meter_.add(listed / 8)) co_await kEndOfStep;
+    if (listed >= max_listed) {
+        cost_ns_ += (has_slow_test ? kAreaTestNs : 1) * static_cast<double>(numbers.ordered().size());
+        out = area ? match_area(numbers, *area) : match_range(numbers, node.range);
+        co_return;
     }
+    auto list = std::make_unique<ListMatcher>();
+    const auto add = [&](double value, DocId doc) {
+        if (!area || area->within(value)) list->add(doc);
+    };
+    for (const NumericRange range : ranges) KEEL_AWAIT(numbers.ordered().visit(range.min, range.max, add));
     execution_.charge(list->memory());
     out = std::move(list);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Planner: turns a query tree into matchers. It expands patterns, and lists the matches of a range from its B-tree if they
+// Planner: turns a query tree into matchers. It expands patterns, and lists the matches of a range from its buckets if they
 // are few. Otherwise the range is tested in the column, for the documents that the other operands leave.
 #pragma once
 

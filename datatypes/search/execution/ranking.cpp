@@ -98,7 +98,7 @@ class Ranking {
     }
 
     void offer(const Hit& hit) {
-        constexpr std::size_t kMaxCopiedHits = 4096;
+        constexpr std::size_t kMaxCopiedHits = 512;
         std::vector<Hit>& heap = out_.hits;
         rejected_text_ = kNoSortValue;
         if (heap.size() == capacity_) {

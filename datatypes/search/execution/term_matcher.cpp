@@ -49,7 +49,11 @@ void TermMatcher::read(Source& source, DocId end, const Mask& wanted, Mask& matc
         count += std::size_t{wanted.has(one.doc)} & std::size_t{fields[one.place & (fields.size() - 1)] >= 0};
     });
     if (count == found_count_) return;
-    for (std::size_t i = found_count_; i < count; ++i) matched.add(room[i].doc);
+    const void* const norms = kind_ == Kind::tags ? nullptr : scoring_.norms(end - 1).data();
+    for (const Occurrence one : room.first(count).subspan(found_count_)) {
+        matched.add(one.doc);
+        if (norms != nullptr) prefetch(norms, sizeof(TextIndex::Norms) * (one.doc % kPageIds));
+    }
     runs_.push_back({&source, found_count_ = count});
 }
 

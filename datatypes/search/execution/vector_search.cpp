@@ -127,22 +127,31 @@ class VectorSearch {
         }
     }
 
+    // Writes accepted nodes below `end`, which decreases, to the end of `ids`.
+    std::span<const hnsw::NodeId> select_below(const VectorNodes& nodes, hnsw::NodeId& end,
+                                               std::span<hnsw::NodeId> ids) const {
+        const hnsw::NodeId first = (end - 1) / kPageIds * kPageIds;
+        const std::span<const VectorNodes::Owner> owners = nodes.owners().page_of(first);
+        std::size_t free = ids.size();
+        hnsw::NodeId node = end;
+        while (node > first && free > 0) {
+            if (accepts(owners[--node - first].doc)) ids[--free] = node;
+        }
+        end = node;
+        return ids.subspan(free);
+    }
+
     // From the last node to the first: see the invariant of VectorIndex.
     Steps scan(const VectorNodes& nodes) {
-        constexpr hnsw::NodeId kMaxTestsPerStep = 8192;
         if (nodes.graph.size() == 0) co_return;
         const std::size_t per_step = 1 + hnsw::kStepNs / nodes.graph.space().distance_ns();
         std::vector<hnsw::NodeId> ids(per_step);
         hnsw::Neighbors measured(per_step);
         for (hnsw::NodeId end = nodes.graph.size(); end > 0 && !execution_.must_truncate();
              end = std::min(end, nodes.graph.size())) {
-            std::size_t count = 0;
-            for (const hnsw::NodeId first = end - std::min(end, kMaxTestsPerStep); end > first && count < per_step;) {
-                ids[per_step - 1 - count] = --end;
-                count += accepts(nodes.owner(end).doc) ? 1 : 0;
-            }
-            nodes.graph.measure(bounds_.point(), std::span{ids}.last(count), measured.data());
-            for (const hnsw::Neighbor found : std::span{measured}.first(count)) offer(nodes, found);
+            const std::span<const hnsw::NodeId> selected = select_below(nodes, end, ids);
+            nodes.graph.measure(bounds_.point(), selected, measured.data());
+            for (const hnsw::Neighbor found : std::span{measured}.first(selected.size())) offer(nodes, found);
             co_await kEndOfStep;
         }
     }
@@ -183,6 +192,7 @@ class VectorSearch {
             KEEL_AWAIT(hnsw::traverse(graph, bounds_.point(), 0, hnsw::descend(graph, bounds_.point(), 0, width), width,
                                       beam));
             if (beam.size() < width) break;
+            for (const hnsw::Neighbor found : beam) prefetch(&nodes.owners()[found.node()]);
             if (!is_sufficient(beam, wanted)) continue;
             // Rounding errors have no direction: this is about three standard deviations.
             const double share = std::min(1.0, 2 / std::sqrt(query_.dimension));
@@ -203,9 +213,21 @@ class VectorSearch {
         return nearest;
     }
 
+    // The lookups of the first candidates overlap, in memory and on disk.
+    void warm_up() {
+        std::array<Ranked, Reader::kBatch> first;
+        std::array<DocId, Reader::kBatch> docs;
+        std::size_t count = 0;
+        for (; count < docs.size() && count <= count_ && !candidates_.empty(); ++count, candidates_.pop())
+            docs[count] = (first[count] = candidates_.top()).second;
+        for (const Ranked& candidate : std::span{first}.first(count)) candidates_.push(candidate);
+        execution_.reader().prefetch(std::span{docs}.first(count));
+    }
+
     Steps measure_candidates(Distances& out) {
         const ExactDistance exact{query_, index_.options().metric};
         Heap<Ranked> nearest;
+        warm_up();
         for (StepMeter meter; !candidates_.empty(); candidates_.pop()) {
             const auto [low, doc] = candidates_.top();
             if (nearest.size() == count_ && (low > nearest.top().first || execution_.must_truncate())) break;

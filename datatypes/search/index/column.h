@@ -86,7 +86,7 @@ struct Mask {
         for (std::uint32_t i = 0; i < kWords; ++i) used |= (words[i] != 0 ? 1U : 0U) << i;
         return used;
     }
-    // With the offsets in the page, in ascending order. `visit` may remove its own.
+    // With the offsets in the page, in ascending order.
     template <typename Visit>
     void each(Visit visit) const {
         for (std::uint32_t used = used_words(); used != 0; used &= used - 1) {
@@ -97,7 +97,15 @@ struct Mask {
     }
     template <typename Test>
     void keep_if(Test test) {
-        each([&](std::uint32_t at) { words[at / 64] ^= std::uint64_t{!test(at)} << at % 64; });
+        for (std::uint32_t used = used_words(); used != 0; used &= used - 1) {
+            const auto i = static_cast<std::uint32_t>(std::countr_zero(used));
+            std::uint64_t kept = 0;
+            for (std::uint64_t word = words[i]; word != 0; word &= word - 1) {
+                const auto bit = static_cast<std::uint32_t>(std::countr_zero(word));
+                kept |= std::uint64_t{test(64 * i + bit)} << bit;
+            }
+            words[i] = kept;
+        }
     }
 };
 

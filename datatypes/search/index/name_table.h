@@ -8,6 +8,7 @@
 #include <deque>
 #include <optional>
 
+#include "datatypes/encodings/prefetch.h"
 #include "datatypes/search/index/column.h"
 #include "datatypes/search/index/small_bytes.h"
 
@@ -24,6 +25,8 @@ class NameTable {
     // Valid until the next change.
     [[nodiscard]] Bytes name(Id id) const { return items_[id].name.view(); }
     [[nodiscard]] std::optional<Id> find(Bytes name) const;
+
+    void prefetch(Id id) const { keel::prefetch(&items_[id]); }
 
     Id find_or_add(Bytes name);
     void remove(Id id);

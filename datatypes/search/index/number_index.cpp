@@ -1,36 +1,45 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/number_index.h"
 
+#include "datatypes/core/sort_in_steps.h"
+
 namespace keel::search {
 
 std::span<const double> NumberIndex::values(DocId doc) const {
     if (std::isnan(column_.get(doc).value)) return {};
-    const auto list = lists_.find(doc);
+    const auto list = lists_.empty() ? lists_.end() : lists_.find(doc);
     return list != lists_.end() ? std::span{list->second} : std::span{&column_[doc].value, 1};
 }
 
 Steps NumberIndex::replace(DocId doc, std::span<const double> numbers) {
     const std::span<const double> old = values(doc);
-    if (is_ordered_) {
-        StepMeter meter;
-        for (const double value : old) {
-            ordered_.erase({value, doc});
-            if (meter.add(0)) co_await kEndOfStep;
-        }
-        for (const double value : numbers) {
-            ordered_.insert({value, doc});
-            if (meter.add(0)) co_await kEndOfStep;
-        }
-    }
-    if (old.size() > 1) {
-        list_bytes_ -= old.size_bytes();
-        lists_.erase(doc);
-    }
+    if (old.size() > 1 || numbers.size() > 1) return replace_list(doc, {old.begin(), old.end()}, numbers);
+    if (is_ordered_ && !old.empty()) ordered_.erase(old.front(), doc);
+    if (is_ordered_ && !numbers.empty()) ordered_.insert(numbers.front(), doc);
+    column_.edit(doc) = numbers.empty() ? Cell{} : Cell{numbers.front()};
+    return {};
+}
+
+Steps NumberIndex::replace_list(DocId doc, std::vector<double> old, std::span<const double> numbers) {
+    if (lists_.erase(doc) != 0) list_bytes_ -= sizeof(double) * old.size();
     if (numbers.size() > 1) {
         list_bytes_ += numbers.size_bytes();
         lists_[doc].assign(numbers.begin(), numbers.end());
     }
     column_.edit(doc) = numbers.empty() ? Cell{} : Cell{numbers.front()};
+    if (!is_ordered_) co_return;
+    KEEL_AWAIT(change_distinct(doc, std::move(old), &NumberBuckets::erase));
+    KEEL_AWAIT(change_distinct(doc, {numbers.begin(), numbers.end()}, &NumberBuckets::insert));
+}
+
+Steps NumberIndex::change_distinct(DocId doc, std::vector<double> numbers,
+                                   void (NumberBuckets::*change)(double, DocId)) {
+    KEEL_AWAIT(sort_in_steps(std::span{numbers}, 0, numbers.size(), std::less<>{}));
+    StepMeter meter;
+    for (std::size_t i = 0; i < numbers.size(); ++i) {
+        if (i == 0 || numbers[i] != numbers[i - 1]) (ordered_.*change)(numbers[i], doc);
+        if (meter.add(0)) co_await kEndOfStep;
+    }
 }
 
 }  // namespace keel::search

@@ -29,7 +29,11 @@ bool fits_entry(DocId offset, unsigned shift) { return std::uint64_t{offset} << 
 
 const std::uint32_t* Postings::Chunk::lower_bound(const std::uint32_t* from, DocId doc) const {
     const std::uint64_t bound = std::uint64_t{doc - first} << shift;
-    return end()[-1] < bound ? end() : bisect(from, end(), [bound](std::uint32_t entry) { return entry < bound; });
+    if (end()[-1] < bound) return end();
+    // Strides let the processor load the next cache lines ahead, which a binary search does not.
+    constexpr std::ptrdiff_t kStride = 16;
+    while (end() - from > kStride && from[kStride - 1] < bound) from += kStride;
+    return bisect(from, from + std::min(kStride, end() - from), [bound](std::uint32_t entry) { return entry < bound; });
 }
 
 void Postings::Chunk::resize(std::size_t count, std::size_t& bytes) {
@@ -153,7 +157,7 @@ bool Postings::remove(DocId doc, std::size_t& bytes) {
 void Postings::Cursor::advance(DocId doc) {
     if (chunk_ + 1 != end_ && chunk_[1].first < doc) {
         chunk_ = bisect(chunk_ + 2, end_, [doc](const Chunk& chunk) { return chunk.first < doc; }) - 1;
-        at_ = chunk_->begin();
+        enter_chunk();
     }
     at_ = chunk_->lower_bound(at_, doc);
     if (at_ != chunk_->end()) {

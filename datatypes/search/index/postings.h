@@ -12,6 +12,7 @@
 
 #include <absl/container/inlined_vector.h>
 
+#include "datatypes/encodings/prefetch.h"
 #include "datatypes/search/index/column.h"
 
 namespace keel::search {
@@ -106,7 +107,9 @@ class Postings::Cursor {
   private:
     void enter_chunk() {
         doc_ = chunk_ == end_ ? kNoDoc : chunk_->first;
-        if (chunk_ != end_) at_ = chunk_->begin();
+        if (chunk_ == end_) return;
+        at_ = chunk_->begin();
+        if (chunk_ + 1 != end_) prefetch_between(chunk_[1].begin(), chunk_[1].end());
     }
     void advance(DocId doc);
 

@@ -124,6 +124,19 @@ bool Reader::prefetch(DocId doc) {
     return load == nullptr || loads_.emplace(doc, std::move(load)).first->second->is_done;
 }
 
+void Reader::prefetch(std::span<const DocId> docs) {
+    const KeyTable& table = index_->db().table();
+    std::array<std::uint64_t, kBatch> hashes;
+    for (const DocId doc : docs) contents().keys().prefetch(doc);
+    for (std::size_t i = 0; i < docs.size(); ++i)
+        table.prefetch_line(hashes[i] = hash_key(contents().keys().name(docs[i])));
+    for (std::size_t i = 0; i < docs.size(); ++i) {
+        const Entry* const entry = table.find(contents().keys().name(docs[i]), hashes[i]);
+        if (entry != nullptr) keel::prefetch(entry->value().payload);
+        prefetch(docs[i]);
+    }
+}
+
 Result<Document> Reader::open(DocId doc) {
     const auto load = loads_.extract(doc);
     if (changed_.has(doc)) {

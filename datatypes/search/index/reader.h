@@ -51,6 +51,9 @@ class Reader {
     [[nodiscard]] bool has_tier() const { return index_->keyspace_.cold_store != nullptr; }
     // Starts to load a cold value, unless too many are loading. Returns false while open() should wait for it.
     bool prefetch(DocId doc);
+    // The same for up to kBatch documents. It also brings their entries into the processor's cache.
+    void prefetch(std::span<const DocId> docs);
+    static constexpr std::size_t kBatch = 16;
     // The result also ends with the next call.
     Result<Document> open(DocId doc);
 

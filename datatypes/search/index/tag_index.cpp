@@ -76,11 +76,29 @@ TagIndex::Cell TagIndex::store_value(std::span<const Bytes> texts) {
 }
 
 Steps TagIndex::replace(DocId doc, std::span<const Bytes> texts) {
-    const bool has_postings = field_.type == FieldType::tag && field_.is_indexed;
     const Cell cell = store_value(texts);
     const Cell old = std::exchange(column_.edit(doc), cell);
+    if (field_.type == FieldType::tag && field_.is_indexed) {
+        if (!is_plain(old) || !is_plain(cell)) return replace_postings(doc, old, cell);
+        if (old.is_present()) dictionary_.unpost(old.term(), doc);
+        if (cell.is_present()) dictionary_.post(cell.term(), {doc, 0});
+    }
+    if (old.is_present()) dictionary_.release(old.term());
+    return {};
+}
+
+// Whether it is absent, or is a single tag as it stands.
+bool TagIndex::is_plain(Cell cell) const {
+    const Bytes value = stored(cell);
+    if (value.empty() || cell.is_list()) return !cell.is_present();
+    return std::ranges::all_of(value, [this](char c) {
+        return c > ' ' && c <= '~' && c != field_.separator && (field_.is_case_sensitive || c == to_lower(c));
+    });
+}
+
+Steps TagIndex::replace_postings(DocId doc, Cell old, Cell cell) {
     StepMeter meter;
-    if (has_postings && old.is_present()) {
+    if (old.is_present()) {
         for (TagSplitter tags{field_, stored(old), old.is_list()}; tags.has_more();) {
             const Bytes tag = tags.next();
             if (const std::optional<TermId> id = dictionary_.names().find(tag)) dictionary_.unpost(*id, doc);
@@ -88,7 +106,7 @@ Steps TagIndex::replace(DocId doc, std::span<const Bytes> texts) {
         }
     }
     if (old.is_present()) dictionary_.release(old.term());
-    if (!has_postings || !cell.is_present()) co_return;
+    if (!cell.is_present()) co_return;
     for (TagSplitter tags{field_, stored(cell), cell.is_list()}; tags.has_more();) {
         const Bytes tag = tags.next();
         if (!tag.empty() || field_.indexes_empty) dictionary_.post(dictionary_.intern(tag), {doc, 0});

@@ -38,6 +38,8 @@ class TagIndex {
     [[nodiscard]] Bytes stored(Cell cell) const {
         return cell.is_present() ? dictionary_.names().name(cell.term()) : "";
     }
+    [[nodiscard]] bool is_plain(Cell cell) const;
+    Steps replace_postings(DocId doc, Cell old, Cell cell);
     Cell store_value(std::span<const Bytes> texts);
 
     Field field_;

@@ -31,6 +31,7 @@ class VectorNodes {
     VectorNodes(const hnsw::Space& space, std::uint32_t m) : graph(space, m) {}
 
     [[nodiscard]] Owner owner(hnsw::NodeId node) const { return owners_[node]; }
+    [[nodiscard]] const PagedColumn<Owner>& owners() const { return owners_; }
     // The document's first node from `from` on.
     [[nodiscard]] std::optional<hnsw::NodeId> find(DocId doc, hnsw::NodeId from = 0) const;
     [[nodiscard]] std::size_t memory() const;

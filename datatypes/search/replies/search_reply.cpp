@@ -26,14 +26,11 @@ class SearchReplyWriter {
     }
 
     Steps write() {
-        constexpr std::size_t kReadAhead = 16;
         const std::span<const Hit> hits = std::span{page_.hits}.subspan(std::min(request_.offset, page_.hits.size()));
         write_header(hits.size());
-        for (std::size_t i = 0, prefetched = 0; i < hits.size(); ++i) {
-            if (reads_values_) {
-                while (prefetched < std::min(i + kReadAhead, hits.size())) reader_.prefetch(hits[prefetched++].doc);
-                while (execution_.awaits(hits[i].doc)) co_await kEndOfStep;
-            }
+        for (std::size_t i = 0; i < hits.size(); ++i) {
+            if (i % Reader::kBatch == 0) prefetch(hits.subspan(i, std::min(Reader::kBatch, hits.size() - i)));
+            while (reads_values_ && execution_.awaits(hits[i].doc)) co_await kEndOfStep;
             const std::size_t start = reply_.output().bytes();
             if (const Status written = write_hit(hits[i]); !written) co_await execution_.fail(written.error());
             if (!unmarked_.empty()) KEEL_AWAIT(write_highlighted());
@@ -82,6 +79,13 @@ class SearchReplyWriter {
         if (is_json) fields_.push_back({"$", nullptr, FieldPath{"$", true}});
         has_whole_hash_ = !is_json;
         reads_values_ = true;
+    }
+
+    void prefetch(std::span<const Hit> hits) {
+        std::array<DocId, Reader::kBatch> docs;
+        std::ranges::transform(hits, docs.begin(), &Hit::doc);
+        if (reads_values_) return reader_.prefetch(std::span{docs}.first(hits.size()));
+        for (const Hit& hit : hits) reader_.contents().keys().prefetch(hit.doc);
     }
 
     Reply& name(Bytes key) {

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "datatypes/search/index/dictionary.h"
+#include "datatypes/search/index/number_index.h"
 #include "protocol/base/random.h"
 #include "tests/support/seed.h"
 
@@ -38,6 +39,36 @@ TEST_CASE("search postings: random changes and seeks agree with a set") {
     for (DocId i = 0; i < 600; ++i) postings.remove(stride * i, bytes);
     CHECK(Postings::Cursor{postings}.doc() == kNoDoc);
     CHECK(bytes == 0);
+}
+
+TEST_CASE("search numbers: ranges agree with a set while the index grows and shrinks") {
+    Random random{test_seed()};
+    const std::uint64_t distinct = GENERATE(2U, 5000U);
+    const auto draw = [&] { return static_cast<double>(random.below(distinct)); };
+    NumberIndex index{true};
+    std::map<DocId, std::vector<double>> model;
+    for (int round = 0; round < 8000; ++round) {
+        const auto doc = static_cast<DocId>(random.below(1000));
+        model[doc].resize(round < 4000 ? random.below(round % 500 == 0 ? 900 : 4) : 0);
+        std::ranges::generate(model[doc], draw);
+        index.replace(doc, model[doc]).finish();
+        if (round % 200 != 0) continue;
+        const double min = draw();
+        const double max = min + draw();
+        std::set<std::pair<double, DocId>> expected;
+        for (const auto& [id, values] : model) {
+            for (const double value : values) {
+                if (value >= min && value <= max) expected.emplace(value, id);
+            }
+        }
+        index.ordered()
+            .visit(min, max,
+                   [&](double value, DocId id) {
+                       REQUIRE(expected.erase({value, id}) == 1);
+                   })
+            .finish();
+        REQUIRE(expected.empty());
+    }
 }
 
 TEST_CASE("search names: ids are stable and are reused") {

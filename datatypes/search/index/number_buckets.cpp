@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/index/number_buckets.h"
+
+#include <limits>
+
+#include "datatypes/encodings/prefetch.h"
+#include "protocol/base/check.h"
+
+namespace keel::search {
+
+std::size_t NumberBuckets::estimate(double min, double max, std::size_t limit) const {
+    std::size_t count = 0;
+    for (auto at = buckets_.lower_bound({min, 0}); at != buckets_.end() && at->first.value <= max && count <= limit;
+         ++at)
+        count += kCapacity * 2 / 3;
+    return count;
+}
+
+Steps NumberBuckets::visit(double min, double max, absl::FunctionRef<void(double, DocId)> visitor) const {
+    StepMeter meter;
+    for (auto at = buckets_.lower_bound({min, 0}); at != buckets_.end(); ++at) {
+        const Bucket& bucket = *at->second;
+        for (std::uint32_t i = 0; i < bucket.size; ++i) {
+            if (bucket.values[i] >= min && bucket.values[i] <= max) visitor(bucket.values[i], bucket.docs[i]);
+        }
+        if (at->first.value > max) break;
+        if (meter.add(2 * sizeof(Bucket))) co_await kEndOfStep;
+    }
+}
+
+// Growing values always go to the last bucket, so it leaves a fuller one behind.
+void NumberBuckets::split(Bucket& full, bool is_last) {
+    std::array<Pair, kCapacity> pairs;
+    for (std::uint32_t i = 0; i < kCapacity; ++i) pairs[i] = {full.values[i], full.docs[i]};
+    const std::uint32_t bound = is_last ? kCapacity * 7 / 8 : kCapacity / 2;
+    std::nth_element(pairs.begin(), pairs.begin() + bound, pairs.end());
+    auto lower = std::make_unique<Bucket>();
+    full.size = 0;
+    for (std::uint32_t i = 0; i < kCapacity; ++i) (i <= bound ? *lower : full).append(pairs[i]);
+    buckets_.emplace(pairs[bound], std::move(lower));
+}
+
+void NumberBuckets::insert(double value, DocId doc) {
+    if (buckets_.empty())
+        buckets_.emplace(Pair{std::numeric_limits<double>::infinity(), kNoDoc}, std::make_unique<Bucket>());
+    const auto at = buckets_.lower_bound({value, doc});
+    at->second->append({value, doc});
+    ++size_;
+    if (at->second->size == kCapacity) split(*at->second, at->first.doc == kNoDoc);
+}
+
+void NumberBuckets::erase(double value, DocId doc) {
+    const auto at = buckets_.lower_bound({value, doc});
+    Bucket& bucket = *at->second;
+    prefetch_between(&bucket, bucket.values);
+    const DocId* found = bucket.docs;
+    for (const DocId* const end = found + bucket.size;; ++found) {
+        found = std::find(found, end, doc);
+        KEEL_CHECK(found != end);
+        if (bucket.values[found - bucket.docs] == value) break;
+    }
+    --size_;
+    bucket.values[found - bucket.docs] = bucket.values[--bucket.size];
+    bucket.docs[found - bucket.docs] = bucket.docs[bucket.size];
+    if (bucket.size > kCapacity / 3 || at->first.doc == kNoDoc) return;
+    Bucket& next = *std::next(at)->second;
+    if (bucket.size != 0 && bucket.size + next.size > kCapacity * 7 / 8) return;
+    for (std::uint32_t i = 0; i < bucket.size; ++i) next.append({bucket.values[i], bucket.docs[i]});
+    buckets_.erase(at);
+}
+
+}  // namespace keel::search
