@@ -238,7 +238,8 @@ void RequestBatch::run() {
             if (session.parked == Parked::no) session.parked = Parked::output;
         }
         take_back(*connection, running_index() + 1);
-        if (session.parked == Parked::output && deps_.budget.spent()) postpone(running_index() + 1);
+        const bool is_sliced = session.parked == Parked::blocked && session.is_slicing;
+        if ((session.parked == Parked::output || is_sliced) && deps_.budget.spent()) postpone(running_index() + 1);
         // The client shut down its sending side before the command ran, so no event will report its disconnection.
         if (session.parked == Parked::blocked && session.ended && !session.is_slicing) deps_.sessions.close(session);
     }

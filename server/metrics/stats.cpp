@@ -10,7 +10,8 @@ void Stats::count_error(Bytes text) {
     // A script may return any text as an error: one without a first word has no code, and counts as ERR, as in Redis.
     const std::size_t end =
         text.substr(0, kLongestCode + 1).find_first_of(" \r\n");  // the reply shows line ends as spaces
-    const Bytes code = end == Bytes::npos ? Bytes{"ERR"} : text.substr(0, end);
+    // This error of search begins with the name of an index.
+    const Bytes code = end == Bytes::npos || text.ends_with(": no such index") ? Bytes{"ERR"} : text.substr(0, end);
     if (const auto known = errors.find(code); known != errors.end())
         ++known->second;
     else if (errors.size() < kMostCodes)

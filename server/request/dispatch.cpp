@@ -7,6 +7,7 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "datatypes/encodings/hash.h"
+#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_node.h"
@@ -210,6 +211,14 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     else if (running_session_ != nullptr && running_session_->is_obeyed)
         cause = ChangeCause::slot_import;
     server_.keyspace.changes.report(cause);
+    if (cause != ChangeCause::command || running_ == nullptr || depth_ != 0) return;
+    if (!search::has_definitions(server_.keyspace) || running_session_->parked != Parked::no) return;
+    // Indexing can take far longer than the write itself, so a batch of such writes has to yield.
+    const std::uint64_t ended = std::exchange(lap_, CycleClock::ticks());
+    const std::uint64_t indexing_ns = CycleClock::ns(lap_ - ended);
+    running_->command->stats.ns += indexing_ns;
+    server_.stats.loop.execute_ns += indexing_ns;
+    if (server_.clients.budget().spent()) server_.sliced_replies.yield(cx_);
 }
 
 // What comes next in this turn sees the time that a slow command took; what is inside of it sees one moment.

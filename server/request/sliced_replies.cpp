@@ -77,6 +77,9 @@ Status SlicedReplies::interleave(Context& cx, absl::FunctionRef<Steps(SlicedOutp
         return {};
     }
     ++server_.stats.sliced_commands;
+    // For the budget of this iteration. The command itself is counted when it ends.
+    job->counted_ns = CycleClock::ns(job->ticks);
+    server_.stats.loop.execute_ns += job->counted_ns;
     suspend(cx, *job);
     enqueue_interleaved(std::move(job));
     return {};
@@ -298,6 +301,7 @@ void SlicedReplies::send_reply(Job& job) {
     server_.waiters.reply(session.id, [&](Reply& out) {
         job.write_reply(out);
         session.paced_until = session.output_end();
+        server_.stats.loop.execute_ns -= std::min(server_.stats.loop.execute_ns, job.counted_ns);
     });
 }
 

@@ -4,6 +4,7 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
+#include "datatypes/command/context.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/indexed_keys.h"
 #include "protocol/base/log.h"
@@ -19,6 +20,7 @@
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
 #include "server/session/pause.h"
+#include "server/session/session.h"
 #include "server/storage/append_log.h"
 #include "server/storage/migrations.h"
 
@@ -30,6 +32,7 @@ SearchService::SearchService(const ReplicationDependencies& deps, LazyFree& lazy
       catalog_(std::make_unique<search::Catalog>(deps.keyspace, lazy_free)),
       pacer_(deps.clock, deps.settings.debug.slice_delay_us) {
     catalog_->memory_state = [this] { return memory_state(); };
+    catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
 }
 
 SearchService::~SearchService() = default;
@@ -96,6 +99,7 @@ void SearchService::cron() {
     if (deps_.role.is_replica || deps_.loading.active()) primary_since_ms_ = deps_.keyspace.now();
     if (catalog_->is_empty() || deps_.loading.active()) return;
     const std::int64_t now_us = deps_.clock.steady_us();
+    catalog_->cursors.close_expired(now_us);
     if (now_us < next_check_us_) return;
     warn_of_replicas();
     if (may_delete()) {
@@ -119,8 +123,11 @@ void SearchService::drop_if_idle(search::Index& index) {
     const search::Definition& definition = index.definition();
     const std::int64_t idle_ms = deps_.keyspace.now() - std::max(index.last_used_ms, primary_since_ms_);
     if (definition.idle_seconds == 0 || idle_ms / 1000 < definition.idle_seconds) return;
-    Result<std::vector<std::string>> documents = std::vector<std::string>{};
-    if (search::check_deletable(index, deps_.settings)) documents = search::list_documents(deps_.keyspace, index);
+    if (!search::check_deletable(index, deps_.settings)) {
+        search::drop_with_documents(deps_.keyspace, deps_.effects, index, {});
+        return deps_.executor.drain_effects();
+    }
+    const Result<std::vector<std::string>> documents = search::list_documents(deps_.keyspace, index);
     if (!documents) {
         log_warning("The temporary index {} is kept for another idle period: {}",
                     user_data(keel::quoted(definition.name)), documents.error().text());

@@ -56,6 +56,8 @@ VALUES = {
     "tdigest": "TDIGEST.CREATE @;TDIGEST.ADD @ #",
 }
 RULE = "TS.CREATE @raw;TS.CREATE @rollup;TS.CREATERULE @raw @rollup AGGREGATION sum 10"
+# Prepares each request of search. The index "1", which the generated requests name, covers the foreign keys.
+INDEX = "FT.DROPINDEX own;FT.CREATE own PREFIX 1 @ SCHEMA field TEXT;FT.ALIASADD alias own;"
 SCRIPT = "return(redis.pcall('get',ARGV[1]))"
 SHA = hashlib.sha1(SCRIPT.encode()).hexdigest()
 LIBRARY = """#!lua name=lib
@@ -84,6 +86,17 @@ SAMPLES = {
     "exec": ["MULTI;"],
     "fcall": ["f 0 @string"],
     "fcall_ro": ["f 0 @string"],
+    "ft.aggregate": [INDEX + "own * LOAD *"],
+    "ft.aliasadd": [INDEX + "second own"],
+    "ft.aliasdel": [INDEX + "alias"],
+    "ft.aliasupdate": [INDEX + "alias own"],
+    "ft.alter": [INDEX + "own SCHEMA ADD n TAG"],
+    "ft.create": ["FT.DROPINDEX own;own PREFIX 1 @ SCHEMA field TEXT"],
+    "ft.dropindex": ["FT.CREATE gone PREFIX 1 @new SCHEMA field TEXT;gone DD"],
+    "ft.info": [INDEX + "own"],
+    "ft.search": [INDEX + "own * INKEYS 1 @hash"],
+    "ft.syndump": [INDEX + "own"],
+    "ft.synupdate": [INDEX + "own group a b"],
     "function|load": ["REPLACE <library>"],
     "function|restore": ["<functions> REPLACE"],
     "hexpireat": ["@hash 9999999999 FIELDS 1 1"],
@@ -109,8 +122,9 @@ SAMPLES = {
     "zremrangebylex": ["@sorted-set - +"],
     "zrevrangebylex": ["@sorted-set + -"],
 }
-# These need a busy script, a Sentinel, a filter that Valkey has encoded, or a feed (test_namespace_feed.py).
-ALWAYS_FAILS = {"script|kill", "function|kill", "sentinel", "bf.load", "namespace|feeds"}
+# These need a busy script, a Sentinel, a filter that Valkey has encoded, a feed (test_namespace_feed.py), or a cursor
+# (test_search_server.py).
+ALWAYS_FAILS = {"script|kill", "function|kill", "sentinel", "bf.load", "namespace|feeds", "ft.cursor|read", "ft.cursor|del"}
 # Their replies vary although they lack the tip nondeterministic_output. Only the structure is compared.
 VARYING = {"hello", "client|id", "acl|genpass", "lolwut", "role", "memory|usage", "memory|prefixes", "ts.incrby", "ts.decrby"}
 BAD_COUNTS = ["0", "-1", "2", "9", "x", "+1", "01", "1.0", " 1", str(2**32 + 1), str(2**64 + 1)]
@@ -284,6 +298,7 @@ class Experiment:
 
     def run_all(self, plan, with_foreign_keys, findings):
         self.admin("FLUSHALL")
+        self.admin("FT.CREATE", 1, "SCHEMA", "field", "TEXT")
         for name, commands in VALUES.items() if with_foreign_keys else ():
             self.create(commands, OTHER + name, SECRET, SECRET_NUMBER)
         state = self.foreign_state()

@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 import data
+import indexes
 import keel
 from keel import info_of, keel_only
 
@@ -157,3 +158,14 @@ def test_the_base_of_a_log(start):
         f.write(bytes([byte[0] ^ 1]))
     status, said = check(manifest, program=CHECK_AOF)
     assert status == 1 and "RDB preamble of AOF file is not sane" in said
+
+
+def test_search_indexes_are_listed(start):
+    server = start()
+    with server.client() as c:
+        indexes.run(c, indexes.CREATE_VECTORS, *indexes.documents(100), "SELECT 3", indexes.CREATE)
+        indexes.wait_until_indexed(c)
+        assert c("SAVE") == "OK"
+    assert b'search index "i" of database 3' in subprocess.check_output([PROGRAM, server.file("dump.rdb")])
+    listed = json.loads(subprocess.check_output([PROGRAM, "--json", server.file("dump.rdb")]))["indexes"]
+    assert [(one["database"], one["name"], one["graph_bytes"] > 0) for one in listed] == [(0, "vectors", True), (3, "i", False)]

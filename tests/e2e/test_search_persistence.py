@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Search indexes in snapshots, AOFs and replication, and on servers that cannot use them."""
-import json
+import array
+import collections
 import os
 import pathlib
 import shutil
 import struct
-import subprocess
 
 import pytest
 
-import keel
 import metrics_port
 import peers
 from group import digest, linked, primary, replica_of, replication, syncs, together
-from indexes import COUNT, CREATE, CREATE_VECTORS, count, documents, metric, names, run, vector, wait_until_indexed
+from indexes import COUNT, CREATE, CREATE_VECTORS, count, documents, metric, names, run, wait_until_indexed
 from keel import both_snapshot_methods, keel_only, plain_only, wait_for
 from levels import call
 from slicing import FORKLESS, HOLD_US, finish_snapshot, load_into, set_delay
@@ -38,17 +37,26 @@ def assert_filled(server):
         assert c("SELECT", 3) == "OK" and names(c) == ["empty"]
 
 
-def neighbors(server):
-    """The search is so narrow that its mistakes identify the graph."""
+def saved_graph(server):
+    """The checksum of each node, with those of its neighbors in each layer."""
     with server.client() as c:
         wait_until_indexed(c)
-        replies = run(c, *(["FT.SEARCH", "vectors", "*=>[KNN 1 @v $q EF_RUNTIME 4]", "NOCONTENT", "PARAMS", 2, "q", vector(SIZE + i),
-                            "DIALECT", 2] for i in range(100)))
-    return {(i, reply[1]) for i, reply in enumerate(replies)}
+        finish_snapshot(c)
+        run(c, "SAVE")
+    nodes = []
+    for field in pathlib.Path(server.file("dump.rdb")).read_bytes().split(b"\xfa\x10keel-index-graph")[1:]:
+        width = (1, 2, 5)[field[0] >> 6]
+        size = int.from_bytes(bytes([field[0] & 63]) + field[1:width], "big")
+        numbers = collections.deque(array.array("I", field[width:width + size].split(b"vectors", 1)[1])[3:])
+        while numbers:
+            take = numbers.popleft
+            nodes.append(((take(), take()), [[take() for _ in range(take())] for _ in range(take() + 1)]))
+    return {(checksum, *(frozenset(nodes[i][0] for i in layer) for layer in layers)) for checksum, layers in nodes}
 
 
 def assert_same_graph(server, expected):
-    assert len(neighbors(server) & expected) >= 95
+    """Loading gives new links to a node that has none."""
+    assert len(saved_graph(server) & expected) > 0.9 * SIZE
 
 
 def save(server, command):
@@ -86,7 +94,8 @@ def snapshot_with(*fields):
 def test_definitions_and_graphs_survive_a_restart(start, config):
     server = start(config)
     fill(server)
-    before, graph = digest(server), neighbors(server)
+    before, graph = digest(server), saved_graph(server)
+    os.remove(server.file("dump.rdb"))
     save(server, "BGREWRITEAOF" if config else "BGSAVE")
     server.restart()
     assert digest(server) == before
@@ -109,7 +118,7 @@ def test_the_aof_replays_definitions_and_drops(start):
 def test_reloads_keep_a_graph_that_is_not_restored_yet(start):
     server = start()
     fill(server)
-    graph = neighbors(server)
+    graph = saved_graph(server)
     with server.client() as c:
         run(c, "MULTI", "DEBUG RELOAD", "DEBUG RELOAD", "EXEC")
         assert_same_graph(server, graph)
@@ -121,7 +130,7 @@ def test_reloads_keep_a_graph_that_is_not_restored_yet(start):
 def test_a_forkless_snapshot_has_the_indexes_of_its_moment(start, change):
     server, checker = start(FORKLESS), start()
     fill(server)
-    before, graph = digest(server), neighbors(server)
+    before, graph = digest(server), saved_graph(server)
     with server.client() as c:
         set_delay(c, HOLD_US)
         run(c, "BGSAVE", "HSET doc:1 n -1", "FT.DROPINDEX i", "FT.CREATE new SCHEMA n TAG", change)
@@ -174,7 +183,7 @@ def test_cluster_mode_keeps_the_definitions_without_using_them(start):
 
 
 @plain_only
-@pytest.mark.parametrize("peer", ["redis-7.0", *(pytest.param(name, marks=pytest.mark.newest_peers) for name in ("redis-8.8", "valkey-9.1"))])
+@pytest.mark.parametrize("peer", ["redis-7.0", "redis-8.8", "valkey-9.1"])
 def test_servers_without_search_load_the_keys(start, peer):
     server = primary(start, COMMANDS_BASE)
     fill(server)
@@ -197,7 +206,7 @@ def test_a_full_resync_replaces_the_indexes(start):
         run(r, "FT.CREATE i SCHEMA other TAG", "SELECT 5", CREATE, ["REPLICAOF", "127.0.0.1", server.port])
     together(server, replica)
     assert_filled(replica)
-    assert_same_graph(replica, neighbors(server))
+    assert_same_graph(replica, saved_graph(server))
     with server.client() as c:
         run(c, "FT.ALIASUPDATE alias vectors", "FT.SYNUPDATE i c x y", "FT.DROPINDEX vectors DD")
     together(server, replica)
@@ -227,17 +236,3 @@ def test_verify_finds_and_repairs_a_different_definition(start):
     check(server, "REPAIR")
     wait_for(lambda: syncs(server)[0] == 2, 30)
     together(server, replica)
-
-
-def test_the_check_tools_accept_indexes(start):
-    def tool(name, *arguments):
-        program = os.path.join(os.path.dirname(keel.BINARY), "tools", name)
-        return subprocess.run([program, *arguments], capture_output=True, check=True, text=True, timeout=60).stdout
-    server = start(COMMANDS_BASE)
-    fill(server)
-    save(server, "BGREWRITEAOF")
-    save(server, "SAVE")
-    tool("keel-check-aof", server.file("appendonlydir/appendonly.aof.manifest"))
-    assert 'search index "empty" of database 3' in tool("keel-check-rdb", server.file("dump.rdb"))
-    listed = json.loads(tool("keel-check-rdb", "--json", server.file("dump.rdb")))["indexes"]
-    assert [(one["name"], one["graph_bytes"] > 0) for one in listed] == [("i", False), ("vectors", True), ("empty", False)]

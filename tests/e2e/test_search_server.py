@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Search with slices, transactions, ACLs, maxmemory, the tier, namespaces, backing stores and voters."""
 import contextlib
+import re
 import socket
 
 import pytest
@@ -71,9 +72,13 @@ def test_queries_share_the_slices_and_writers_do_not_wait(server, filled):
     assert metric(filled, "running_queries") == 0 and count(filled) == SIZE + 1
 
 
-def test_a_pipeline_of_short_queries_keeps_its_order(filled):
-    query = ["FT.SEARCH", "i", "word1*", "LIMIT", 0, 0]
-    assert filled.pipeline([query, ["PING"]] * 300) == [[1111], "PONG"] * 300
+@pytest.mark.parametrize("requests", [[["FT.SEARCH", "i", "word11*", "LIMIT", 0, 0]] * 200,
+                                      [["COPY", "source", "doc:copy%d" % i] for i in range(200)]], ids=["queries", "writes"])
+def test_a_pipeline_spans_event_loop_iterations(filled, requests):
+    run(filled, ["HSET", "source", "t", " ".join("other%d" % i for i in range(500))])
+    first, *replies, last = run(filled, "INFO stats", *requests, "INFO stats")
+    before, after = (int(re.search(rb"\neventloop_cycles:(\d+)", info)[1]) for info in (first, last))
+    assert after > before and replies == replies[:1] * len(requests)
 
 
 @pytest.mark.parametrize("drop", ["FT.DROPINDEX i DD", "FLUSHALL", "DEBUG RELOAD"])
@@ -124,6 +129,7 @@ def test_the_settings_and_metrics_of_queries(start):
         assert {"keel_search_%s %d" % pair for pair in expected.items()} <= set(lines)
         run(c, "CONFIG RESETSTAT")
         assert metric(c, "total_queries") == 0
+        assert c("FT.SEARCH", "missing", "*") == "missing: no such index" and list(server.info("errorstats")) == ["errorstat_ERR"]
 
 
 # ---- Transactions, databases and ACLs
@@ -152,6 +158,14 @@ def test_a_user_needs_the_prefixes_of_the_index(start):
             run(c, ["AUTH", user, "any"])
             for request in (COUNT, ["FT.AGGREGATE", "i", "*"], ["FT.INFO", "i"], ["FT.DROPINDEX", "i"]):
                 assert code(c(*request)) == "NOPERM"
+
+
+def test_a_cursor_belongs_to_its_user(start):
+    with start({"user": "other on nopass ~* +@all"}).client() as c:
+        cursor = run(c, CREATE, *documents(3), "FT.AGGREGATE i * WITHCURSOR COUNT 1", "AUTH other any")[-2][1]
+        read = ["FT.CURSOR", "READ", "i", cursor]
+        assert "Cursor not found" in c(*read) and "Cursor not found" in c("EVAL", SCRIPT, 0, *read)
+        run(c, "AUTH default any", read)
 
 
 # ---- Memory
@@ -229,7 +243,7 @@ def test_rows_of_a_backing_store_are_found_but_not_deleted(start):
     server = start({"backing-store": store_line("doc", "type hash")})
     with server.client() as c:
         run(c, CREATE)
-        assert PlayedConnector(server, "doc").serve(c, ["HGET", "doc:1", "n"], "HASH", "n", 1) == b"1"
+        assert PlayedConnector(server, "doc").serve(c, ["HGET", "doc:1", "n"], "FIELDS", "n", 1) == b"1"
         assert "backing store 'doc'" in c("FT.DROPINDEX", "i", "DD") and count(c) == 1
         run(c, "FT.DROPINDEX i", "MULTI", TEMPORARY, "FT.DROPINDEX i", "EXEC", TEMPORARY)
         wait_for(lambda: names(c) == [], 30)
@@ -239,7 +253,7 @@ def test_rows_of_a_backing_store_are_found_but_not_deleted(start):
 @plain_only
 def test_dd_waits_for_a_migrating_key(start):
     server, target = start(), start()
-    with server.client() as c, server.client() as mover, ReplyDelay(target) as proxy:
+    with server.client() as c, server.client() as mover, contextlib.closing(ReplyDelay(target)) as proxy:
         run(c, CREATE, *documents(2))
         mover.send(*migrate_request(proxy.port, ["doc:0"]))
         wait_for(lambda: call(target, "DBSIZE") == 1)
