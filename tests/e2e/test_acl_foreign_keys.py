@@ -29,7 +29,7 @@ RULES = ["on", "nopass", "+@all", "&*", "~mine:*", "(+ping ~*)"]
 SECRET, SECRET_NUMBER = "classified", "7355608"
 MINE, OTHER = "mine:{t}", "other:{t}"
 
-LISTINGS = {"keys", "scan", "keyrange", "randomkey", "clusterscan", "cluster|getkeysinslot"}
+LISTINGS = {"keys", "scan", "keyrange", "randomkey", "clusterscan", "cluster|getkeysinslot", "ft._list"}
 COUNTS = {"dbsize", "info", "memory|stats", "cluster|countkeysinslot", "cluster|slot-stats"}
 WHOLE_DATABASES = {"flushdb", "flushall", "swapdb", "trimslots"}
 DENIED_BY_A_MATCH = {"ts.mget", "ts.mrange", "ts.mrevrange"}

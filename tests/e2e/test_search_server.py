@@ -129,7 +129,8 @@ def test_the_settings_and_metrics_of_queries(start):
         assert {"keel_search_%s %d" % pair for pair in expected.items()} <= set(lines)
         run(c, "CONFIG RESETSTAT")
         assert metric(c, "total_queries") == 0
-        assert c("FT.SEARCH", "missing", "*") == "missing: no such index" and list(server.info("errorstats")) == ["errorstat_ERR"]
+        assert c("FT.SEARCH", "missing", "*") == "missing: no such index"
+        assert server.info("errorstats") == {"errorstat_ERR": "count=1"}
 
 
 # ---- Transactions, databases and ACLs
