@@ -23,6 +23,8 @@ Result<Value> calculate(Operands operands, Operation operation) {
     return Value{operation(*left, *right)};
 }
 
+double divide(double left, double right) { return right == 0 ? kNotANumber : left / right; }
+
 // A string that meets a number is converted. None if that fails.
 std::optional<int> compare_operands(const Value& left, const Value& right) {
     if (left.is_number() == right.is_number()) return left.compare(right);
@@ -97,7 +99,7 @@ constexpr Function kBasicFunctions[] = {
     {"+", 2, 2, [](Operands in) { return calculate(in, std::plus{}); }},
     {"-", 2, 2, [](Operands in) { return calculate(in, std::minus{}); }},
     {"*", 2, 2, [](Operands in) { return calculate(in, std::multiplies{}); }},
-    {"/", 2, 2, [](Operands in) { return calculate(in, std::divides{}); }},
+    {"/", 2, 2, [](Operands in) { return calculate(in, divide); }},
     {"%", 2, 2, [](Operands in) { return calculate<double (*)(double, double)>(in, std::fmod); }},
     {"^", 2, 2, [](Operands in) { return calculate<double (*)(double, double)>(in, std::pow); }},
     {"<", 2, 2, test_order<std::less<>>},

@@ -53,7 +53,7 @@ TEST_CASE("search expression: numbers have 12 digits unless they are integers") 
     check_results({{"1/3", "0.333333333333"},
                    {"2^62", "4611686018427387904"},
                    {"2^63", "9.22337203685e+18"},
-                   {"-1/0", "-inf"},
+                   {"1/0", "nan"}, {"log(0)", "-inf"},
                    {"inf-inf", "nan"},
                    {"ceil(-.5)", "0"},
                    {"sqrt('a')", "nan"},
