@@ -97,6 +97,19 @@ def test_json_values_are_the_same_with_and_without_columns(c, option):
     assert aggregate(c, "LOAD * LIMIT 1 1") == [{"$": '{"t":["y"],"n":9,"b":null}'}]
 
 
+@pytest.mark.parametrize("rare", [{"g": "z", "n": -1}, {"g": ["a", "b"]}, {"g": True}, {"n": [1, 2]}])
+@pytest.mark.parametrize("keys", ["0", "1 @g"])
+def test_statistics_from_columns_equal_those_from_keys(c, rare, keys):
+    create(c, "ON JSON SCHEMA $.g AS g TAG $.n AS n NUMERIC")
+    common = ["a", "A", "", None, "true" if rare.get("g") is True else "b"]
+    documents = [{"g": random.choice(common), "n": random.choice([None, n, n / 4])} for n in range(SIZE)]
+    documents[1500] = documents[2500] = rare
+    c.pipeline(["JSON.SET", n, "$", json.dumps(document)] for n, document in enumerate(documents))
+    reducers = " ".join(f"REDUCE {name} 1 @n" for name in ("SUM", "AVG", "STDDEV", "MIN", "MAX"))
+    clauses = f"GROUPBY {keys} REDUCE COUNT 0 {reducers}"
+    assert aggregate(c, clauses) == aggregate(c, "LOAD 6 $.g AS g $.n AS n " + clauses)
+
+
 def test_scores_terms_and_distances(c):
     create(c, "SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2")
     for x, text in (3, "red apples"), (2, "green apple"), (1, "pear"):

@@ -3,11 +3,30 @@
 // Finds the matches of an aggregation, and loads its inputs.
 #include "datatypes/search/aggregation/index_source.h"
 
+#include <numeric>
+
 namespace keel::search::aggregation {
 namespace {
 
 bool is_part_of_value(const Input& input) {
     return input.kind == Input::Kind::field || input.kind == Input::Kind::path || input.kind == Input::Kind::document;
+}
+
+// Looks a page up only once for consecutive documents.
+template <typename Cell, typename T>
+void gather_cells(const PagedColumn<Cell>& column, T Cell::*member, std::span<const DocId> docs, std::vector<T>& out) {
+    out.resize(docs.size());
+    std::span<const Cell> page;
+    DocId first = 0;
+    for (T* next = out.data(); const DocId doc : docs) {
+        if (doc - first < page.size()) [[likely]] {
+            *next++ = page[doc - first].*member;
+        } else {
+            *next++ = column.get(doc).*member;
+            page = column.page_of(doc);
+            first = doc - doc % kPageIds;
+        }
+    }
 }
 
 }  // namespace
@@ -116,6 +135,32 @@ void IndexSource::copy_from_index(const Input& input, Batch& batch) {
     const FieldIndex& index = reader_.contents().field(input.field);
     if (index.numbers) copy_numbers(*index.numbers, rest, out);
     if (index.tags) copy_tags(*index.tags, rest, out);
+}
+
+bool IndexSource::load_codes(const Input& input, std::vector<std::uint32_t>& codes) const {
+    const TagIndex* tags = has_column(input) ? reader_.contents().field(input.field).tags.get() : nullptr;
+    if (tags == nullptr) return false;
+    const NameTable& names = tags->dictionary().names();
+    const bool may_have_booleans = reader_.schema().definition().is_json && (names.find("true") || names.find("false"));
+    gather_cells(tags->column(), &TagIndex::Cell::bits, raw_docs_, codes);
+    const TagIndex::Cell combined{std::accumulate(codes.begin(), codes.end(), 0U, std::bit_or{})};
+    return !may_have_booleans && !combined.is_list();
+}
+
+bool IndexSource::load_raw(std::span<const MatchId> matches, RawColumns& raw) {
+    raw_docs_.resize(matches.size());
+    std::ranges::transform(matches, raw_docs_.begin(), [this](MatchId match) { return docs_[match]; });
+    const auto has_columns = [this](DocId doc) { return reader_.has_columns(doc); };
+    if (!reader_.has_all_columns() && !std::ranges::all_of(raw_docs_, has_columns)) return false;
+    raw.codes.resize(matches.size());
+    if (raw.key != nullptr && !load_codes(*raw.key, raw.codes)) return false;
+    for (auto& [column, operand] : raw.operands) {
+        if (!has_column(*operand.input)) return false;
+        const NumberIndex* numbers = reader_.contents().field(operand.input->field).numbers.get();
+        if (numbers == nullptr || numbers->has_lists()) return false;
+        gather_cells(numbers->column(), &NumberIndex::Cell::value, raw_docs_, operand.cells);
+    }
+    return true;
 }
 
 // ---- Single rows

@@ -31,6 +31,7 @@ class IndexSource final : public Source {
     [[nodiscard]] bool may_have_deletions() const override { return is_resumed_; }
     [[nodiscard]] bool is_deleted(MatchId match) const override;
     Steps load(std::span<const Input> inputs, Batch& batch) override;
+    [[nodiscard]] bool load_raw(std::span<const MatchId> matches, RawColumns& raw) override;
 
   private:
     struct TermMatches {
@@ -45,6 +46,7 @@ class IndexSource final : public Source {
     Steps find_term_matches(const QueryNode& node);
 
     [[nodiscard]] bool has_column(const Input& input) const;
+    [[nodiscard]] bool load_codes(const Input& input, std::vector<std::uint32_t>& codes) const;
     // These append values until a row needs its key.
     void copy_from_index(const Input& input, Batch& batch);
     void copy_numbers(const NumberIndex& numbers, std::span<const MatchId> matches, Column& out) const;
@@ -66,6 +68,7 @@ class IndexSource final : public Source {
 
     std::map<const TagIndex*, std::vector<CachedTag>> tag_caches_;  // direct-mapped
     DocSet unloaded_;                                               // deleted when load() reached them
+    std::vector<DocId> raw_docs_;
     StepMeter meter_;
     bool is_resumed_ = false;
 };

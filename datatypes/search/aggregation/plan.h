@@ -120,6 +120,7 @@ struct Reduction {
 };
 
 struct Group {
+    Load load;  // the one just before it, which it can often bypass
     std::vector<ColumnId> operands;
     std::vector<ColumnId> key_columns;  // one for each operand
     std::vector<Reduction> reductions;

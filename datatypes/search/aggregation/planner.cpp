@@ -133,6 +133,10 @@ class Planner {
             for (const Property& field : reduction.collected) KEEL_TRY(charge(field.name));  // `*` has been expanded
             group.reductions.push_back(std::move(reduction));
         }
+        if (Load* load = plan_.operations.empty() ? nullptr : std::get_if<Load>(&plan_.operations.back())) {
+            group.load = std::move(*load);
+            plan_.operations.pop_back();
+        }
         plan_.operations.emplace_back(std::move(group));
         scope_ = std::move(grouped);
         has_filter_ = has_limit_ = false;

@@ -3,6 +3,8 @@
 // Reducer: the state of one REDUCE clause for all groups.
 #pragma once
 
+#include <cmath>
+
 #include "datatypes/search/aggregation/stage.h"
 
 namespace keel::search::aggregation {
@@ -23,6 +25,9 @@ class Reducer {
     // Groups are numbered from 0.
     virtual void add_group() = 0;
     virtual Steps add(Members members) = 0;
+    // The same for raw columns, with the group of each row. Only if accepts_raw().
+    virtual void add_raw(std::span<const std::uint32_t>, const RawColumns&) {}
+    [[nodiscard]] virtual bool accepts_raw() const { return false; }
     // Once for each group, after all rows. `result` is null before.
     virtual Steps finish(std::uint32_t group, Value& result) = 0;
 
@@ -52,6 +57,14 @@ class Reducer {
             else if (const auto number = value.to_number())
                 visit(group, *number);
         });
+    }
+
+    template <typename Visit>
+    void visit_raw(std::span<const std::uint32_t> groups, const RawColumns& raw, Visit visit) {
+        const double* cells = raw.operands.at(reduction_.operand).cells.data();
+        for (std::size_t row = 0; row < groups.size(); ++row) {
+            if (!std::isnan(cells[row])) visit(groups[row], cells[row]);
+        }
     }
 
     const Reduction& reduction_;

@@ -72,6 +72,11 @@ class CountReducer final : public ScalarReducer<Sum> {
         for (const Member member : members) states_[member.group].add(1);
         return {};
     }
+
+    [[nodiscard]] bool accepts_raw() const override { return true; }
+    void add_raw(std::span<const std::uint32_t> groups, const RawColumns&) override {
+        for (const std::uint32_t group : groups) states_[group].add(1);
+    }
 };
 
 template <typename State>
@@ -82,6 +87,11 @@ class NumberReducer final : public ScalarReducer<State> {
     Steps add(Members members) override {
         return this->visit_numbers(members,
                                    [this](std::uint32_t group, double number) { this->states_[group].add(number); });
+    }
+
+    [[nodiscard]] bool accepts_raw() const override { return true; }
+    void add_raw(std::span<const std::uint32_t> groups, const RawColumns& raw) override {
+        this->visit_raw(groups, raw, [this](std::uint32_t group, double number) { this->states_[group].add(number); });
     }
 };
 
@@ -95,6 +105,12 @@ class ExtremeReducer final : public ScalarReducer<Best> {
             const auto number = value.to_number();
             if (!number || !std::isnan(*number)) offer(states_[group].value, number ? Value{*number} : value);
         });
+    }
+
+    [[nodiscard]] bool accepts_raw() const override { return true; }
+    void add_raw(std::span<const std::uint32_t> groups, const RawColumns& raw) override {
+        visit_raw(groups, raw,
+                  [this](std::uint32_t group, double number) { offer(states_[group].value, Value{number}); });
     }
 
   private:

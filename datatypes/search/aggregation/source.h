@@ -27,6 +27,18 @@ struct Batch {
     }
 };
 
+// The inputs of a GROUPBY as an index stores them, which is much faster than making a Value of each.
+struct RawColumns {
+    struct Numbers {
+        const Input* input;
+        std::vector<double> cells{};  // NaN: missing
+    };
+
+    const Input* key = nullptr;
+    std::vector<std::uint32_t> codes;  // dense; equal codes mean equal keys. All are 0 if there is no key
+    std::map<ColumnId, Numbers> operands;
+};
+
 class Source {
   public:
     [[nodiscard]] virtual std::size_t match_count() const = 0;
@@ -35,6 +47,8 @@ class Source {
     [[nodiscard]] virtual bool is_deleted(MatchId match) const = 0;
     // Appends to the column of each input a value for each of batch.matches. Those of a deleted document are not used.
     virtual Steps load(std::span<const Input> inputs, Batch& batch) = 0;
+    // Fills the codes and the cells. Returns false unless that is possible for all matches.
+    [[nodiscard]] virtual bool load_raw(std::span<const MatchId> matches, RawColumns& raw) = 0;
 
   protected:
     ~Source() = default;

@@ -45,6 +45,7 @@ class Reader {
     // The results of the following are valid until the step ends.
 
     [[nodiscard]] bool has_columns(DocId doc) const { return !applied_.has(doc); }
+    [[nodiscard]] bool has_all_columns() const { return applied_.end() == 0; }
     // Only after follow_changes() can it be false. Such a document must be skipped.
     [[nodiscard]] bool exists(DocId doc) const;
     [[nodiscard]] Bytes key(DocId doc) const;

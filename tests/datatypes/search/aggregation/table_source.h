@@ -27,6 +27,8 @@ struct TableSource final : Source {
         return {};
     }
 
+    [[nodiscard]] bool load_raw(std::span<const MatchId>, RawColumns&) override { return false; }
+
     std::size_t count;
     Cell cell;
     std::set<MatchId> deleted;
