@@ -423,6 +423,12 @@ if(long)
   set_tests_properties(stores PROPERTIES LABELS e2e TIMEOUT 7200
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_SEED=2;KEEL_ROUNDS=20")
 endif()
+# Search against its model: one seed in e2e.search_model, here 12 others.
+if(long)
+  add_entry(e2e.search_model.seeds ${pytest} test_search_model.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  set_tests_properties(e2e.search_model.seeds PROPERTIES LABELS e2e TIMEOUT 3600
+    ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_SEED=2;KEEL_ROUNDS=12;PYTHONDONTWRITEBYTECODE=1")
+endif()
 # Clients and an SQL application that write the same rows: six seeds in e2e.store_shared_rows, here 24 others.
 if(long)
   add_entry(stores.shared_rows ${pytest} test_store_shared_rows.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
