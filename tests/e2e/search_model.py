@@ -169,6 +169,8 @@ def parse_element(field, element):
 
 
 def parse_values(field, value):
+    if value is None:
+        return []
     if field in VECTORS:
         vector = list(memoryview(value).cast("f")) if isinstance(value, bytes) else value
         if len(vector) != VECTORS[field]:
@@ -213,7 +215,6 @@ class Index:
         content = {b"$": reply} if self.is_json else dict(zip(reply[::2], reply[1::2]))
         stored = json.loads(reply) if self.is_json else {name.decode(): value for name, value in content.items()}
         try:
-            return Document(content, stored, {field: parse_values(field, stored[field]) if field in stored else []
-                                              for field in self.fields})
+            return Document(content, stored, {field: parse_values(field, stored.get(field)) for field in self.fields})
         except (ValueError, TypeError):
             return None

@@ -65,13 +65,15 @@ def measure_fields(stack: ExitStack, binary: str, count: int, rounds: int) -> It
     database = stack.enter_context(closing(sqlite3.connect(":memory:")))
     database.execute("CREATE TABLE products(category TEXT, price REAL, rating INTEGER)")
     database.executemany("INSERT INTO products VALUES (?, ?, ?)", rows)
-    database.executescript("CREATE INDEX by_category ON products(category); CREATE INDEX by_price ON products(price); ANALYZE")
     check_results(server, database)
-    pages = [best_rated_sql(category)[1] for category in CATEGORIES]
-    yield compare("tag, range and sort, µs", rounds, lambda: server.query_us(map(best_rated, CATEGORIES * 5)),
-                  "SQLite, without the total", lambda: sqlite_us(database, pages))
-    yield compare("20 averages, µs", rounds, lambda: server.query_us([AVERAGES] * 10),
-                  "SQLite", lambda: sqlite_us(database, [AVERAGES_SQL] * 3))
+    pages = [best_rated_sql(category)[1] for category in CATEGORIES]  # SQLite's time is without the total
+    for columns in ("category", "category, price"):
+        database.executescript("DROP INDEX IF EXISTS only_index; CREATE INDEX only_index ON products(%s)" % columns)
+        yardstick = "SQLite with an index on (%s)" % columns
+        yield compare("tag, range and sort, µs", rounds, lambda: server.query_us(map(best_rated, CATEGORIES * 5)),
+                      yardstick, lambda: sqlite_us(database, pages))
+        yield compare("20 averages, µs", rounds, lambda: server.query_us([AVERAGES] * 10),
+                      yardstick, lambda: sqlite_us(database, [AVERAGES_SQL] * 3))
 
 
 def measure_many_indexes(stack: ExitStack, binary: str, count: int, indexes: int = 1000) -> Iterator[Row]:

@@ -9,7 +9,7 @@ used_memory from a server with the same keys.
   bge      the same on text embeddings, without the filter (needs --bge)
   text     queries with exact totals, against Xapian; indexing, against SQLite's FTS5 (needs --wordnet)
   ranking  nDCG@10, against Xapian (needs --cranfield)
-  fields   HSET; a filter with a sort, and groups, against SQLite in memory with an index on each filtered column
+  fields   HSET; a filter with a sort, and groups, against SQLite in memory
   churn    memory and recall after each document was replaced ten times: a quarter of the images and, with --wordnet, of the glosses
   indexes  1,000 indexes against one
   stalls   the longest slices of the event loop with a million documents

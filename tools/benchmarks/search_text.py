@@ -100,7 +100,9 @@ def measure_text(stack: ExitStack, binary: str, texts: Sequence[str], rounds: in
         requests = searches(operator, queries)
         yield Row(title + ", matches", statistics.mean(reply[0] for reply in server.replies(requests)),
                   "Xapian", statistics.mean(result[0] for result in xapian.search(operator, queries)[1]))
-        yield compare(title + ", µs", rounds, lambda: server.query_us(requests), "Xapian", lambda: xapian.search(operator, queries)[0])
+        row = compare(title + ", µs", rounds, lambda: server.query_us(requests), "Xapian", lambda: xapian.search(operator, queries)[0])
+        yield row
+        yield row._replace(title=title + ", pipelined, µs", keel=statistics.median(server.query_us(requests, 50) for _ in range(rounds)))
 
 
 def measure_text_churn(stack: ExitStack, binary: str, texts: Sequence[str]) -> Iterator[Row]:

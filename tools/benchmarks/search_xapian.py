@@ -34,6 +34,7 @@ def build(stop_words: list[str], texts: list[str]) -> Any:
 
 def search(database: Any, operator: str, word_lists: list[list[str]]) -> tuple[float, list[list[int]]]:
     stem, enquire, count = xapian.Stem("english"), xapian.Enquire(database), database.get_doccount()
+    enquire.set_weighting_scheme(xapian.BM25Weight(1.2, 0, 1, 0.75, 0.5))  # k1 and b as in keel
     queries = [xapian.Query(getattr(xapian.Query, "OP_" + operator), [stem(word) for word in words]) for words in word_lists]
     results = []
     started = time.process_time()
