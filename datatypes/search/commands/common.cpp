@@ -95,6 +95,7 @@ Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::i
 void add_commands(Registry& registry) {
     registry.add(kIndexCommands);
     registry.add(kDropCommands);
+    registry.add(kDocumentCommands);
     registry.add(kSearchCommands);
     registry.add(kAggregateCommands);
 }

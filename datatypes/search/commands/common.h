@@ -28,6 +28,7 @@ Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::i
 
 extern const std::span<const CommandSpec> kIndexCommands;
 extern const std::span<const CommandSpec> kDropCommands;
+extern const std::span<const CommandSpec> kDocumentCommands;
 extern const std::span<const CommandSpec> kSearchCommands;
 extern const std::span<const CommandSpec> kAggregateCommands;
 

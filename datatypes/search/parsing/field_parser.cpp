@@ -174,7 +174,7 @@ Result<Field> read_field(Args& args, bool is_json) {
         return Error{
             fmt::format("Field `{}` cannot be defined with both `NOINDEX` and `INDEXMISSING`", excerpt(field.name))};
     }
-    if (field.is_sortable && (field.type == FieldType::numeric || field.is_case_sensitive))
+    if (field.is_sortable && (is_json || field.type == FieldType::numeric || field.is_case_sensitive))
         field.is_unnormalized = true;
     return field;
 }

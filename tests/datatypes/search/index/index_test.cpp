@@ -63,4 +63,15 @@ TEST_CASE("search index: without indexes, keys are not observed") {
     CHECK(!keel.catalog.has_work());
 }
 
+TEST_CASE("search index: FT.GET and FT.DEL reach only the keys that it covers") {
+    SearchRunner keel;
+    for (const Bytes line : {"FT.CREATE i PREFIX 1 a SCHEMA n NUMERIC", "HSET a n 1", "HSET b n 1", "SET a2 1"})
+        keel(line);
+    CHECK(keel("FT.MGET i a b a2") == "*3\r\n*2\r\n$1\r\nn\r\n$1\r\n1\r\n$-1\r\n$-1\r\n");
+    CHECK(keel("FT.DEL i b") == ":0\r\n");
+    CHECK(keel("FT.DEL i a") == ":1\r\n");
+    CHECK(keel.commands.replicated() == Strings{"UNLINK a"});
+    CHECK(keel("FT.GET i a") == "$-1\r\n");
+}
+
 }  // namespace keel::test
