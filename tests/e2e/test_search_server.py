@@ -14,6 +14,7 @@ from keel import SANITIZED, free_port, keel_only, plain_only, wait_for
 from levels import AOF, call, code, voter_group
 from migrations import ReplyDelay, migrate_request
 from played_connector import PlayedConnector, store_line
+from resp import Error
 from slicing import HOLD_US, at_once, set_delay, stat, wait_for_blocked
 from test_consistency_group import unconfirmed
 
@@ -129,7 +130,7 @@ def test_the_settings_and_metrics_of_queries(start):
         assert {"keel_search_%s %d" % pair for pair in expected.items()} <= set(lines)
         run(c, "CONFIG RESETSTAT")
         assert metric(c, "total_queries") == 0
-        assert c("FT.SEARCH", "missing", "*") == "missing: no such index"
+        assert c("FT.SEARCH", "missing", "*") == Error("missing: no such index")
         assert server.info("errorstats") == {"errorstat_ERR": "count=1"}
 
 
