@@ -45,6 +45,8 @@ std::uint64_t RecentWrites::last_change(const Call* call) {
     if (std::exchange(is_floor_outdated_, false)) floor_ = last;
     // Whether a compaction rule is valid depends on its other key, which may be gone.
     if (call != nullptr && call->command->spec().group == Group::timeseries) return last;
+    // FT.GET also depends on the definition of its index.
+    if (call != nullptr && call->command->spec().group == Group::search) return last;
     std::uint64_t position = floor_;
     const auto raise = [&](std::uint64_t hash) { position = std::max(position, cells_[cell_of(hash)]); };
     return call != nullptr && visit_key_hashes(*call, raise) ? position : last;

@@ -138,7 +138,7 @@ class SlicedReplies::Job final : public ValuePin {
     SliceLane* const lane;  // null if it is interleaved
     OutputBuffer elements;
     Call request;
-    std::uint64_t ticks = 0;  // of all its steps
+    std::uint64_t ticks = 0;       // of all its steps
     std::uint64_t counted_ns = 0;  // the part that the event loop's statistics already have
     bool has_waiting_writer = false;
     bool is_on_voter = false;

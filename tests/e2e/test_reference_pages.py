@@ -19,6 +19,11 @@ ADD_FIELDS = "declare these fields in server/metrics/catalog/, and regenerate do
 NOT_ERROR_CODES = {"AOF", "EIP:", "HYLL", "KEEPEXPIRED", "RECOMPUTE", "REDIS", "TLS", "UTC", "VALKEY", "WARNING:", "ZONERULES"}
 
 
+def source_without(*paths):
+    texts = (text for path, text in server_sources().items() if not any(part in path for part in paths))
+    return "".join(re.sub(r"^\s*//.*", "", text, flags=re.M) for text in texts)
+
+
 def first_column(page):
     return set(re.findall(r"`(.*?)`", " ".join(re.findall(r"^\| (`.*?) \|", read_text(page), re.M))))
 
@@ -41,7 +46,7 @@ def fields_of(server):
 
 @pytest.fixture(scope="module")
 def source():
-    return "".join(re.sub(r"^\s*//.*", "", text, flags=re.M) for path, text in server_sources().items() if "/catalog" not in path)
+    return source_without("/catalog")
 
 
 def test_an_undocumented_field_is_detected():
@@ -98,7 +103,8 @@ def test_every_documented_series_is_in_the_source(source):
     assert "redis_up" in series and {name for name in series if '"%s"' % name not in source} == set()
 
 
-def test_the_error_reference_lists_exactly_the_codes_in_the_source(source):
+def test_the_error_reference_lists_exactly_the_codes_in_the_source():
+    source = source_without("/catalog", "datatypes/search/")  # its errors often begin with the name of an option
     starts = r'(?:ErrorText(?: \w+)?\{|Error\{|\berror\(|\bline\(|Bytes k\w+ =|\bmoved\(|text =)\s*(?:fmt::format\(\s*)?'
     codes = set(re.findall(starts + r'"-?([A-Z]{3,}|[A-Z][A-Za-z]+[A-Z]:)[ "]', source)) - NOT_ERROR_CODES
     codes -= {text.split()[0] for text in errors_without_a_code()}

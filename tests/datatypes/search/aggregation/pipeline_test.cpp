@@ -3,6 +3,8 @@
 // Plans and pipelines, on rows that need no index.
 #include <fmt/format.h>
 
+#include <fmt/ranges.h>
+
 #include <catch2/catch.hpp>
 #include <cmath>
 
