@@ -80,6 +80,7 @@ def test_fields_of_hashes(c):
     c("HSET", "a", "tags", "X, y", "price", "1.50", "at", "0,1", "other", 7)
     c("HSET", "b", "tags", "y")
     assert aggregate(c, "LOAD 5 @__key @p other AS o") == [{"__key": "a", "p": "1.5", "o": "7"}, {"__key": "b"}]
+    assert aggregate(c, "LOAD 1 *") == [{}, {}]
     assert aggregate(c, "LOAD * FILTER @other==7 APPLY geodistance(@at,0,0) AS at") == [
         {"tags": "X, y", "price": "1.50", "at": "111226.3", "other": "7"}]
     assert aggregate(c, "APPLY split(@tags) AS t GROUPBY 1 @t REDUCE COUNT 0 AS n") == [

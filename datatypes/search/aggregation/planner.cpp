@@ -88,10 +88,7 @@ class Planner {
             const Bytes source = without_at_sign(args.next<Bytes>());
             const Bytes name = args.accept("AS") ? args.next<Bytes>() : source;
             if (!args.checked()) return bad_arguments("LOAD", "expected a name after AS");
-            if (source == "*")
-                scope_.load_whole_documents();
-            else
-                scope_.define_loaded(name, source);
+            scope_.define_loaded(name, source);
         }
         return {};
     }

@@ -14,13 +14,14 @@ namespace {
 constexpr std::size_t kMaxHeapRows = 16384;
 
 // If the abbreviations of two values differ, they decide compare_by(). That saves most cache misses.
-std::uint64_t abbreviate(const SortKey& key, const Value& value) {
+// All strings must have the same first `prefix_bytes`.
+std::uint64_t abbreviate(const SortKey& key, const Value& value, std::size_t prefix_bytes) {
     constexpr int kKindBits = 3;
     constexpr std::uint64_t kSignBit = std::uint64_t{1} << 63;
     std::uint64_t bits = ~std::uint64_t{0};
     if (!value.exists()) return bits;
     if (value.is_string()) {
-        for (std::size_t i = 0; i < sizeof bits; ++i) {
+        for (std::size_t i = prefix_bytes; i < prefix_bytes + sizeof bits; ++i) {
             bits = bits << 8 | (i < value.bytes() ? static_cast<unsigned char>(value.string()[i]) : 0U);
         }
     } else if (value.is_number() && !std::isnan(value.number())) {
@@ -80,12 +81,21 @@ class SortStage final : public Stage {
     }
 
     [[nodiscard]] Item make_item(const Value& first_key, std::uint32_t slot, std::uint32_t arrival) const {
-        return {abbreviate(sort_.keys.front(), first_key), slot, arrival};
+        return {abbreviate(sort_.keys.front(), first_key, prefix_.value_or("").size()), slot, arrival};
+    }
+
+    void narrow_prefix(const Value& first_key) {
+        constexpr std::size_t kMaxPrefixBytes = 256;
+        if (!first_key.is_string()) return;
+        const Bytes text = first_key.string().substr(0, kMaxPrefixBytes);
+        const Bytes known = prefix_.value_or(text);
+        prefix_ = Bytes{known.begin(), std::ranges::mismatch(known, text).in1};
     }
 
     // Returns true if the row was stored.
     bool offer(std::size_t row) {
         if (sort_.count > kMaxHeapRows) {
+            narrow_prefix(work_.batch.columns[sort_.keys.front().column][row]);
             store_row(row, slot_count_);
             return true;
         }
@@ -142,7 +152,8 @@ class SortStage final : public Stage {
     PagedVector<MatchId> matches_;
     std::uint32_t slot_count_ = 0;
     std::uint32_t arrivals_ = 0;
-    std::vector<Item> order_;  // the heap, and later the result
+    std::vector<Item> order_;      // the heap, and later the result
+    std::optional<Bytes> prefix_;  // of all strings in the first key; a view of a stored one. Not with the heap
     bool is_sorted_ = false;
     std::size_t next_ = 0;
 };
