@@ -10,7 +10,6 @@ namespace {
 using NodeKind = QueryNode::Kind;
 
 constexpr double kTagWeights[] = {1};
-constexpr double kPostingNs = 8;
 constexpr double kAreaTestNs = 40;
 
 std::vector<NumericRange> ranges_covering(const zset::geo::Area& area) {
@@ -93,11 +92,11 @@ FieldWeights Planner::weights_of(const QueryNode& node, bool is_for_stems) {
     return weights;
 }
 
-void Planner::add_term(TermMatcher& matcher, const Term* term, FieldWeights fields) {
+void Planner::add_term(TermMatcher& matcher, const Term* term, FieldWeights fields, bool may_copy) {
     if (term == nullptr) return;
-    execution_.charge(matcher.add(*term, fields));
-    cost_ns_ +=
-        kPostingNs * static_cast<double>(std::max<std::size_t>(term->documents, term->postings.estimated_size()));
+    const TermMatcher::Cost cost = matcher.add(*term, fields, may_copy);
+    execution_.charge(cost.bytes);
+    cost_ns_ += static_cast<double>(cost.ns);
     ++terms_;
 }
 
@@ -130,11 +129,11 @@ Steps Planner::plan_terms(const QueryNode& node, double weight, MatcherPtr& out)
 
     const Dictionary& dictionary = is_word ? contents_.text().words() : contents_.field(node.field).tags->dictionary();
     const FieldWeights fields = is_word ? weights_of(node, false) : kTagWeights;
-    const auto add = [&](const Term& term) { add_term(matcher, &term, fields); };
+    const auto add = [&](const Term& term) { add_term(matcher, &term, fields, true); };
     const std::size_t earlier_terms = terms_;
     for (const Pattern& pattern : node.patterns) {
         if (pattern.kind == Pattern::Kind::exact)
-            add_term(matcher, dictionary.find(pattern.text), fields);
+            add_term(matcher, dictionary.find(pattern.text), fields, true);
         else
             KEEL_AWAIT(dictionary.expand(pattern, add));
         if (pattern.kind != Pattern::Kind::exact || meter_.add(pattern.text.size())) co_await kEndOfStep;

@@ -42,7 +42,7 @@ class Planner {
     Steps plan_range(const QueryNode& node, std::size_t candidates, MatcherPtr& out);
     Steps plan_vector_range(const VectorClause& clause, MatcherPtr& out);
     void add_word(const QueryNode& node, TermMatcher& matcher);
-    void add_term(TermMatcher& matcher, const Term* term, FieldWeights fields);
+    void add_term(TermMatcher& matcher, const Term* term, FieldWeights fields, bool may_copy = false);
     FieldWeights weights_of(const QueryNode& node, bool is_for_stems);
 
     Execution& execution_;

@@ -3,13 +3,34 @@
 
 namespace keel::search {
 
-std::size_t TermMatcher::add(const Term& term, FieldWeights fields) {
+// Returns the number of occurrences.
+std::size_t TermMatcher::copy(const Term& term, FieldWeights fields) {
+    const auto idf = static_cast<float>(scoring_.idf(term.documents));
+    const std::uint32_t first = copied_count_;
+    Postings::Cursor{term.postings}.read_until(kNoDoc, [&](Occurrence one) {
+        if (fields[one.place & (fields.size() - 1)] < 0) return;
+        if (one.doc / kPageIds >= copies_.size()) copies_.resize(one.doc / kPageIds + 1);
+        copies_[one.doc / kPageIds].push_back({one, idf, first});
+        ++copied_count_;
+    });
+    return copied_count_ - first;
+}
+
+TermMatcher::Cost TermMatcher::add(const Term& term, FieldWeights fields, bool may_copy) {
+    constexpr std::size_t kMaxSmallHeap = 64;
+    constexpr std::size_t kMaxRareOccurrences = 128;
+    constexpr std::size_t kMaxCopies = 4'000'000;
+    constexpr std::size_t kOccurrenceNs = 8;
+    max_matches += term.documents;
+    const std::size_t occurrences = std::max<std::size_t>(term.documents, term.postings.estimated_size());
+    if (may_copy && heap_.size() >= kMaxSmallHeap && occurrences <= kMaxRareOccurrences && copied_count_ < kMaxCopies)
+        return {sizeof(Copied) * copy(term, fields), 4 * kOccurrenceNs * occurrences};
     const auto id = static_cast<std::uint32_t>(heap_.size());
     const Source& source = sources_.edit(id) = {Postings::Cursor{term.postings}, fields, scoring_.idf(term.documents)};
     heap_.push_back(std::uint64_t{source.cursor.doc()} << 32 | id);
     std::push_heap(heap_.begin(), heap_.end(), std::greater<>{});
-    max_matches += term.documents;
-    return sizeof(Source) + 2 * sizeof(std::uint64_t);
+    const auto levels = static_cast<std::size_t>(std::bit_width(id));
+    return {sizeof(Source) + 2 * sizeof(std::uint64_t), (kOccurrenceNs + levels * levels) * occurrences};
 }
 
 // The first source has advanced to `doc`.
@@ -34,7 +55,7 @@ bool TermMatcher::skip_to(DocId doc) {
     return next_doc() >= doc;
 }
 
-DocId TermMatcher::seek(DocId from) { return skip_to(from) ? next_doc() : from; }
+DocId TermMatcher::seek(DocId from) { return skip_to(from) && from / kPageIds >= copies_.size() ? next_doc() : from; }
 
 void TermMatcher::read(Source& source, DocId end, const Mask& wanted, Mask& matched) {
     const FieldWeights fields = source.fields;
@@ -54,7 +75,19 @@ void TermMatcher::read(Source& source, DocId end, const Mask& wanted, Mask& matc
         matched.add(one.doc);
         if (norms != nullptr) prefetch(norms, sizeof(TextIndex::Norms) * (one.doc % kPageIds));
     }
-    runs_.push_back({&source, found_count_ = count});
+    runs_.push_back({fields, source.idf, found_count_ = count});
+}
+
+void TermMatcher::read_copies(DocId page, const Mask& wanted, Mask& matched) {
+    std::optional<std::uint32_t> term;
+    found_.resize(found_count_);
+    for (const Copied& one : copies_[page / kPageIds]) {
+        if (!wanted.has(one.occurrence.doc)) continue;
+        if (std::exchange(term, one.term) != one.term) runs_.push_back({sources_[0].fields, one.idf, 0});
+        matched.add(one.occurrence.doc);
+        found_.push_back(one.occurrence);
+        runs_.back().end = ++found_count_;
+    }
 }
 
 void TermMatcher::filter(const Window& window, Mask& mask) {
@@ -73,6 +106,7 @@ void TermMatcher::filter(const Window& window, Mask& mask) {
         read(source, end, mask, matched);
         reorder_next(source.cursor.doc());
     }
+    if (window.page / kPageIds < copies_.size()) read_copies(window.page, mask, matched);
     mask = matched;
 }
 
@@ -104,7 +138,7 @@ void TermMatcher::score_best_term(const Window& window, const Mask& mask, Scores
     Scores best{};
     std::size_t from = 0;
     for (const Run& run : runs_) {
-        each_score({found_.data() + std::exchange(from, run.end), found_.data() + run.end}, run.source->fields, window,
+        each_score({found_.data() + std::exchange(from, run.end), found_.data() + run.end}, run.fields, window,
                    [&best](std::uint32_t at, double score) { best[at] = std::max(best[at], score); });
     }
     mask.each([&](std::uint32_t at) { scores[at] += weight_ * best[at]; });
@@ -120,8 +154,7 @@ void TermMatcher::score(const Window& window, const Mask& mask, Scores& scores) 
     if (kind_ == Kind::words_as_one) return add_scores(merged(), sources_[0].fields, scoring_.idf(shared_documents));
     std::size_t from = 0;
     for (const Run& run : runs_)
-        add_scores({found_.data() + std::exchange(from, run.end), found_.data() + run.end}, run.source->fields,
-                   run.source->idf);
+        add_scores({found_.data() + std::exchange(from, run.end), found_.data() + run.end}, run.fields, run.idf);
 }
 
 void TermMatcher::add_places(DocId doc, Places& places) {

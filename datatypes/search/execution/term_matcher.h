@@ -2,6 +2,8 @@
 //
 // TermMatcher: the documents with any of some words or tags: a word and its stem, or all that a pattern expands to. A heap
 // orders the terms by their next document, so a window costs only the terms that occur in it.
+//
+// A heap of a million terms would be slow. So the rare terms of a large expansion are copied into a list for each page.
 #pragma once
 
 #include "datatypes/search/execution/scoring.h"
@@ -20,8 +22,12 @@ class TermMatcher final : public Matcher {
         max_matches = 0;
     }
 
-    // Before the first seek(). Returns about how much memory it has taken.
-    std::size_t add(const Term& term, FieldWeights fields);
+    struct Cost {
+        std::size_t bytes;
+        std::size_t ns;  // of all windows together
+    };
+    // Before the first seek(). A copied term must have the fields of the first one.
+    Cost add(const Term& term, FieldWeights fields, bool may_copy);
 
     DocId seek(DocId from) override;
     void filter(const Window& window, Mask& mask) override;
@@ -41,12 +47,20 @@ class TermMatcher final : public Matcher {
     };
     // A term's part of `found_`.
     struct Run {
-        const Source* source;
+        FieldWeights fields;
+        double idf;
         std::size_t end;
+    };
+    struct Copied {
+        Occurrence occurrence;
+        float idf;
+        std::uint32_t term;  // differs between terms
     };
 
     [[nodiscard]] DocId next_doc() const { return heap_.empty() ? kNoDoc : static_cast<DocId>(heap_.front() >> 32); }
     Source& next_source() { return sources_.edit(static_cast<std::uint32_t>(heap_.front())); }
+    std::size_t copy(const Term& term, FieldWeights fields);
+    void read_copies(DocId page, const Mask& wanted, Mask& matched);
     void reorder_next(DocId doc);
     void read(Source& source, DocId end, const Mask& wanted, Mask& matched);
     std::span<const Occurrence> merged();
@@ -63,6 +77,8 @@ class TermMatcher final : public Matcher {
     std::size_t found_count_ = 0;
     absl::InlinedVector<Run, 4> runs_;
     std::vector<Occurrence> merged_;
+    std::vector<std::vector<Copied>> copies_;  // by page
+    std::uint32_t copied_count_ = 0;
 };
 
 }  // namespace keel::search

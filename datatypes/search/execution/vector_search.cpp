@@ -192,7 +192,7 @@ class VectorSearch {
             KEEL_AWAIT(hnsw::traverse(graph, bounds_.point(), 0, hnsw::descend(graph, bounds_.point(), 0, width), width,
                                       beam));
             if (beam.size() < width) break;
-            for (const hnsw::Neighbor found : beam) prefetch(&nodes.owners()[found.node()]);
+            for (const hnsw::Neighbor found : beam) nodes.owners().prefetch(found.node());
             if (!is_sufficient(beam, wanted)) continue;
             // Rounding errors have no direction: this is about three standard deviations.
             const double share = std::min(1.0, 2 / std::sqrt(query_.dimension));

@@ -10,6 +10,8 @@
 #include <span>
 #include <vector>
 
+#include "datatypes/encodings/prefetch.h"
+
 namespace keel::search {
 
 using DocId = std::uint32_t;
@@ -30,6 +32,7 @@ class PagedColumn {
     [[nodiscard]] std::span<const T> page_of(std::uint32_t id) const {
         return id / kPageIds < pages_.size() ? std::span<const T>{pages_[id / kPageIds]} : std::span<const T>{};
     }
+    void prefetch(std::uint32_t id) const { keel::prefetch(page_of(id).data(), sizeof(T) * (id % kPageIds)); }
     // A new id may move the values of its page.
     T& edit(std::uint32_t id) {
         if (id % kPageIds >= page_of(id).size()) [[unlikely]]

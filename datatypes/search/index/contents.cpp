@@ -43,6 +43,13 @@ std::size_t Contents::memory() const {
     return bytes;
 }
 
+void Contents::prefetch(DocId doc) const {
+    for (const FieldIndex& index : fields_) {
+        if (index.numbers) index.numbers->column().prefetch(doc);
+        if (index.tags) index.tags->column().prefetch(doc);
+    }
+}
+
 std::size_t Contents::compare(DocId doc, Record& record) const {
     constexpr std::size_t kVectorBytesPerTextByte = 32;
     record.has_text_changed = !text_->holds(doc, record);

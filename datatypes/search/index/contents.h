@@ -42,6 +42,8 @@ class Contents {
     [[nodiscard]] std::size_t memory() const;
     [[nodiscard]] bool has_expired(UnixMs now) const { return !expiring_.empty() && expiring_.begin()->first <= now; }
 
+    // What compare() will read.
+    void prefetch(DocId doc) const;
     // apply() must follow for a new key.
     DocId add_key(Bytes key) { return keys_.find_or_add(key); }
     // Marks the changed fields. Returns the work, as bytes of text that take as long. `doc` is kNoDoc for a new key.

@@ -11,8 +11,9 @@ const Term* Dictionary::find(Bytes name) const {
 Steps Dictionary::expand(const Pattern& pattern, absl::FunctionRef<void(const Term&)> visit) const {
     StepMeter meter;
     const auto test = [&](TermId id) {
-        if (pattern.matches(names_.name(id)) && terms_[id].documents != 0) visit(terms_[id]);
-        return meter.add(names_.name(id).size());
+        const bool is_match = pattern.matches(names_.name(id)) && terms_[id].documents != 0;
+        if (is_match) visit(terms_[id]);
+        return meter.add(names_.name(id).size() + (is_match ? 16 * std::min(terms_[id].documents, 128U) : 0));
     };
     const Bytes prefix = pattern.fixed_prefix();
     if (prefix.empty()) {

@@ -167,6 +167,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     if (urgency == Urgency::now && job_ != nullptr && contents_->keys().name(job_->doc) == key) finish_job();
     DocId doc = contents_->keys().find(key).value_or(kNoDoc);
     if (job_ != nullptr && job_->doc == doc) return defer(key);
+    if (doc != kNoDoc) contents_->prefetch(doc);
     const bool is_live = entry != nullptr && !entry->due(keyspace_.now());
     const Result<cold::LoadedValue> value =
         is_live ? cold::value_of(keyspace_, *entry) : cold::LoadedValue::view_of({});

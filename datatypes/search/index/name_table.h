@@ -8,7 +8,6 @@
 #include <deque>
 #include <optional>
 
-#include "datatypes/encodings/prefetch.h"
 #include "datatypes/search/index/column.h"
 #include "datatypes/search/index/small_bytes.h"
 
@@ -26,7 +25,7 @@ class NameTable {
     [[nodiscard]] Bytes name(Id id) const { return items_[id].name.view(); }
     [[nodiscard]] std::optional<Id> find(Bytes name) const;
 
-    void prefetch(Id id) const { keel::prefetch(&items_[id]); }
+    void prefetch(Id id) const { items_.prefetch(id); }
 
     Id find_or_add(Bytes name);
     void remove(Id id);

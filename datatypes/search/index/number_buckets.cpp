@@ -49,10 +49,22 @@ void NumberBuckets::insert(double value, DocId doc) {
     if (at->second->size == kCapacity) split(*at->second, at->first.doc == kNoDoc);
 }
 
-void NumberBuckets::erase(double value, DocId doc) {
-    const auto at = buckets_.lower_bound({value, doc});
+// The cache misses of both buckets overlap.
+void NumberBuckets::change(double from, double to, DocId doc) {
+    const auto source = buckets_.lower_bound({from, doc});
+    prefetch_between(source->second.get(), source->second->values);
+    Bucket& target = *buckets_.lower_bound({to, doc})->second;
+    const bool has_room = target.size + 1 < kCapacity;
+    if (has_room) target.append({to, doc});
+    size_ += has_room ? 1 : 0;
+    erase_from(source, from, doc);
+    if (!has_room) insert(to, doc);
+}
+
+void NumberBuckets::erase(double value, DocId doc) { erase_from(buckets_.lower_bound({value, doc}), value, doc); }
+
+void NumberBuckets::erase_from(Buckets::iterator at, double value, DocId doc) {
     Bucket& bucket = *at->second;
-    prefetch_between(&bucket, bucket.values);
     const DocId* found = bucket.docs;
     for (const DocId* const end = found + bucket.size;; ++found) {
         found = std::find(found, end, doc);

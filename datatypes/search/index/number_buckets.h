@@ -30,6 +30,7 @@ class NumberBuckets {
     void insert(double value, DocId doc);
     // The pair must exist.
     void erase(double value, DocId doc);
+    void change(double from, double to, DocId doc);
 
   private:
     static constexpr std::uint32_t kCapacity = 127;
@@ -54,9 +55,12 @@ class NumberBuckets {
         }
     };
 
-    void split(Bucket& full, bool is_last);
+    using Buckets = absl::btree_map<Pair, std::unique_ptr<Bucket>>;
 
-    absl::btree_map<Pair, std::unique_ptr<Bucket>> buckets_;
+    void split(Bucket& full, bool is_last);
+    void erase_from(Buckets::iterator at, double value, DocId doc);
+
+    Buckets buckets_;
     std::size_t size_ = 0;
 };
 

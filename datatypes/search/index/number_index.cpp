@@ -14,8 +14,12 @@ std::span<const double> NumberIndex::values(DocId doc) const {
 Steps NumberIndex::replace(DocId doc, std::span<const double> numbers) {
     const std::span<const double> old = values(doc);
     if (old.size() > 1 || numbers.size() > 1) return replace_list(doc, {old.begin(), old.end()}, numbers);
-    if (is_ordered_ && !old.empty()) ordered_.erase(old.front(), doc);
-    if (is_ordered_ && !numbers.empty()) ordered_.insert(numbers.front(), doc);
+    if (is_ordered_ && !old.empty() && !numbers.empty())
+        ordered_.change(old.front(), numbers.front(), doc);
+    else if (is_ordered_ && !old.empty())
+        ordered_.erase(old.front(), doc);
+    else if (is_ordered_ && !numbers.empty())
+        ordered_.insert(numbers.front(), doc);
     column_.edit(doc) = numbers.empty() ? Cell{} : Cell{numbers.front()};
     return {};
 }

@@ -12,7 +12,6 @@
 
 #include <absl/container/inlined_vector.h>
 
-#include "datatypes/encodings/prefetch.h"
 #include "datatypes/search/index/column.h"
 
 namespace keel::search {
@@ -33,7 +32,7 @@ class Postings {
     ~Postings();
 
     [[nodiscard]] std::size_t estimated_size() const {
-        return chunks_.empty() ? 0 : chunks_.size() * chunks_.front().size;
+        return chunks_.empty() ? 0 : (chunks_.size() - 1) * kMaxEntries * 3 / 4 + chunks_.back().size;
     }
 
     // A document's places must be added in ascending order. Returns true for its first. `bytes` follows the allocations.

@@ -59,6 +59,17 @@ TEST_CASE("search execution: a timeout or a flush ends a query with an error") {
     CHECK(flushed.finish() == "i: no such index");
 }
 
+TEST_CASE("search execution: a large expansion keeps the scores and positions of its terms") {
+    SearchRunner keel;
+    add_search_rows(keel);
+    keel("HSET last t 'common word998 word999 word999'");
+    CHECK(found_keys(keel, {"common word*", "INORDER"}) == Strings{"last"});
+    SteppedSearch expanded{keel, {"word*", "INKEYS", "1", "last"}};
+    SteppedSearch listed{keel, {"word998|word999", "INKEYS", "1", "last"}};
+    CHECK(expanded.finish() == listed.finish());
+    CHECK(expanded.page.hits.at(0).score == Approx(listed.page.hits.at(0).score));
+}
+
 TEST_CASE("search execution: phrases, slop, stems and synonyms") {
     SearchRunner keel;
     keel("FT.CREATE i SCHEMA a TEXT b TEXT NOSTEM");
