@@ -151,7 +151,8 @@ def test_the_digest_covers_definitions(c):
 def test_version_1_loads_and_invalid_graphs_are_ignored(start):
     envelope = b"\x01" + bytes(4) + text(b"vectors")
     graphs = [b"", envelope, envelope + b"\xff" * 40, envelope + bytes(12) + b"\xff" * 40, b"\x01\xff" + envelope[2:]]
-    fields = [(b"keel-index", definition(CREATE)), (b"keel-index", definition(CREATE_VECTORS)), *((b"keel-index-graph", one) for one in graphs)]
+    fields = [(b"keel-index", definition(CREATE)), (b"keel-index", definition(CREATE_VECTORS))]
+    fields += [(b"keel-index-graph", one) for one in graphs]
     with load_file(start, snapshot_with(*fields)).client() as c:
         run(c, *documents(3, 5))
         wait_until_indexed(c)
@@ -160,7 +161,8 @@ def test_version_1_loads_and_invalid_graphs_are_ignored(start):
 
 def test_unusable_definitions_are_kept_and_reported(start):
     values = [definition(CREATE, version=2), definition("FT.CREATE j SCHEMA s HOLOGRAM"), definition("FT.CREATE k SCHEMA n TAG")[:-1]]
-    server = load_file(start, snapshot_with(*((b"keel-index", one) for one in [*values, b"?"])), metrics_port.monitored({"rdbcompression": "no"}))
+    content = snapshot_with(*((b"keel-index", one) for one in [*values, b"?"]))
+    server = load_file(start, content, metrics_port.monitored({"rdbcompression": "no"}))
     assert server.log().count("cannot be used") == 4
     assert 'problem="unsupported_indexes"' in metrics_port.get(server, "/metrics").text
     with server.client() as c:
