@@ -15,7 +15,7 @@ from group import digest, linked, primary, replica_of, replication, syncs, toget
 from indexes import COUNT, CREATE, CREATE_VECTORS, count, documents, metric, names, run, wait_until_indexed
 from keel import both_snapshot_methods, keel_only, plain_only, wait_for
 from levels import call
-from slicing import FORKLESS, HOLD_US, finish_snapshot, load_into, set_delay
+from slicing import FORKLESS, HOLD_US, finish_snapshot, load_into, set_delay, wait_for_blocked
 from test_verify import check, pair, plant
 
 pytestmark = keel_only
@@ -62,6 +62,7 @@ def assert_same_graph(server, expected):
 def save(server, command):
     with server.client() as c:
         run(c, command)
+        wait_for(lambda: server.info("persistence")["aof_rewrite_scheduled"] == "0", 30)
         finish_snapshot(c)
 
 
@@ -140,6 +141,23 @@ def test_a_forkless_snapshot_has_the_indexes_of_its_moment(start, change):
     assert_filled(checker)
     if change.startswith("SWAPDB"):
         assert_same_graph(checker, graph)
+
+
+def test_writers_that_fill_the_snapshot_buffer_wait_for_the_graphs(start):
+    server, checker = start({**FORKLESS, "snapshot-buffer-limit": "16kb"}), start()
+    fill(server)
+    before, graph = digest(server), saved_graph(server)
+    with server.client() as c, server.client() as writer:
+        set_delay(c, HOLD_US)
+        run(c, "BGSAVE")
+        for i in range(500):
+            writer.send("HSET", "doc:%d" % i, "n", -1)
+        wait_for_blocked(c, 1)
+        set_delay(c, 0)
+        assert {writer.read() for _ in range(500)} == {0}
+        finish_snapshot(c)
+    assert load_into(checker, server.file("dump.rdb")) == before
+    assert_same_graph(checker, graph)
 
 
 def test_the_digest_covers_definitions(c):
