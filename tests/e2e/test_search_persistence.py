@@ -56,14 +56,15 @@ def saved_graph(server):
 
 def assert_same_graph(server, expected):
     """Loading gives new links to a node that has none."""
-    assert len(saved_graph(server) & expected) > 0.9 * SIZE
+    assert len(saved_graph(server) & expected) > 0.9 * SIZE, server.log()
 
 
 def save(server, command):
     with server.client() as c:
         run(c, command)
         wait_for(lambda: server.info("persistence")["aof_rewrite_scheduled"] == "0", 30)
-        finish_snapshot(c)
+        info = finish_snapshot(c)
+        assert info["aof_last_bgrewrite_status"] == info["rdb_last_bgsave_status"] == "ok", server.log()
 
 
 def load_file(start, content, config=None, **more):
