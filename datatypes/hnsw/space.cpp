@@ -77,7 +77,7 @@ std::string Space::encode(std::vector<float> values) const {
         for (std::size_t i = 0; i < dimension_; ++i) code[i / 8] |= static_cast<char>((values[i] > 0 ? 1 : 0) << i % 8);
     }
     store(point.data(), scale);
-    if (geometry_ == Geometry::euclidean) store(point.data(), dot_product(point.data(), point.data()));
+    if (geometry_ != Geometry::angular) store(point.data(), dot_product(point.data(), point.data()));
     return point;
 }
 

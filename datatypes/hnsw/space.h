@@ -32,7 +32,8 @@ inline constexpr std::uint32_t kMaxDimension = 65536;
 // The values are those of the RDB format.
 enum class Quantization : std::uint8_t { float32, int8, binary };
 
-enum class Geometry : std::uint8_t { angular, euclidean };
+// `inverted` is Euclidean, but compares x / |x|^2. Its graph suits a search for the largest dot product (Zhou et al., 2019).
+enum class Geometry : std::uint8_t { angular, euclidean, inverted };
 
 struct Scale {
     float norm;
@@ -63,7 +64,7 @@ class Space {
 
     // 1 - cosine, or the squared Euclidean distance.
     [[nodiscard]] float distance(const char* a, const char* b) const {
-        if (geometry_ == Geometry::euclidean)
+        if (geometry_ != Geometry::angular)
             return std::max(0.0F, std::min(std::numeric_limits<float>::max(), euclidean_distance(a, b)));
         return std::max(0.0F, std::min(2.0F, unbounded_distance(a, b)));  // in this order, NaN becomes 2
     }
@@ -86,8 +87,12 @@ class Space {
     [[nodiscard]] float euclidean_distance(const char* a, const char* b) const {
         const float norm = scale_of(a).norm;
         if (std::signbit(norm)) return -norm - dot_product(a, b);
-        if (quantization_ == Quantization::int8) return norm + scale_of(b).norm - 2 * dot_product(a, b);
-        return squared_difference(a + sizeof(Scale), b + sizeof(Scale));  // precise also far from the origin
+        // With floats, the difference is precise also far from the origin.
+        const float distance = quantization_ == Quantization::int8
+                                   ? norm + scale_of(b).norm - 2 * dot_product(a, b)
+                                   : squared_difference(a + sizeof(Scale), b + sizeof(Scale));
+        return geometry_ == Geometry::euclidean ? distance
+                                                : static_cast<float>(distance / (double{norm} * scale_of(b).norm));
     }
     [[nodiscard]] float squared_difference(const char* x, const char* y) const;
     static float quantize_to_int8(std::span<const float> values, char* code);

@@ -38,7 +38,7 @@ SearchService::SearchService(const ReplicationDependencies& deps, LazyFree& lazy
 SearchService::~SearchService() = default;
 
 bool SearchService::has_work() const { return catalog_->has_work(); }
-std::size_t SearchService::uncounted_bytes() const { return has_work() ? catalog_->uncounted_bytes() : 0; }
+std::size_t SearchService::uncounted_bytes() const { return catalog_->uncounted_bytes(); }
 std::size_t SearchService::unsupported_count() const { return catalog_->unsupported().all().size(); }
 void SearchService::reset_counters() { catalog_->counters = {}; }
 

@@ -197,6 +197,22 @@ def test_a_build_evicts_only_what_it_needs(start):
         assert SIZE / 20 < count(c) == c("DBSIZE") < SIZE
 
 
+def test_eviction_stops_although_the_ids_of_evicted_documents_stay_allocated(start):
+    with start({"maxmemory-policy": "allkeys-random"}).client() as c:
+        empty = stat(c, "used_memory")
+        run(c, CREATE, *wordy_documents(SIZE))
+        run(c, ["CONFIG", "SET", "maxmemory", (empty + stat(c, "used_memory")) // 2])
+        wait_for(lambda: c("SET", "k", 1) == "OK" and count(c) < SIZE * 2 / 3, 60)
+        wait_for(lambda: stat(c, "current_eviction_exceeded_time") == 0, 60)
+        assert count(c) > SIZE / 10
+
+
+def test_a_build_from_the_aof_completes_at_maxmemory(start):
+    with start({"appendonly": "yes"}).client() as c:
+        run(c, *wordy_documents(100), CREATE, COUNT, "CONFIG SET maxmemory 1", "DEBUG LOADAOF")
+        assert c(*COUNT) == [100]
+
+
 def test_a_query_is_not_charged_for_the_build_that_it_waits_for(start):
     with start().client() as c:
         run(c, *wordy_documents(SIZE))

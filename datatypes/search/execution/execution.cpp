@@ -26,7 +26,7 @@ Steps Execution::wait_for_index() {
     const std::int64_t started_us = clock_.steady_us();
     while (may_continue() && !index_->is_current()) {
         const bool is_scanning = index_->is_scanning();
-        const MemoryState memory = is_scanning ? catalog_.memory_state() : MemoryState::available;
+        const MemoryState memory = catalog_.memory_for(*index_);
         // A build is left to the background task if possible, or its memory would count as this client's.
         const Result<Progress> progress = is_scanning && !limits_.blocks
                                               ? Progress::waiting

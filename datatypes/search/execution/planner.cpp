@@ -123,7 +123,7 @@ Steps Planner::plan_terms(const QueryNode& node, double weight, MatcherPtr& out)
     const bool is_exact_word = is_word && node.patterns.front().kind == Pattern::Kind::exact;
     TermMatcher::Kind kind = is_word ? TermMatcher::Kind::words : TermMatcher::Kind::tags;
     if (is_exact_word && scoring_.scorer() == Scorer::bm25std_stem) kind = TermMatcher::Kind::words_as_one;
-    out = std::make_unique<TermMatcher>(scoring_, kind, weight);
+    out = std::make_unique<TermMatcher>(execution_, scoring_, kind, weight);
     auto& matcher = static_cast<TermMatcher&>(*out);
     if (is_exact_word) co_return add_word(node, matcher);
 

@@ -13,6 +13,27 @@ namespace {
 
 constexpr double kLastKey = std::numeric_limits<double>::infinity();
 
+bool continues_character(Bytes text, std::size_t at) { return at < text.size() && (text[at] & 0xC0) == 0x80; }
+
+// Of at least `size` bytes.
+Bytes fold_head(Bytes text, std::size_t size, std::string& scratch) {
+    while (continues_character(text, size)) ++size;
+    return fold_case(text.substr(0, size), scratch);
+}
+
+// Folds only about as much as decides the order.
+int compare_folded(Bytes a, Bytes b, std::array<std::string, 2>& scratch) {
+    auto common = static_cast<std::size_t>(std::ranges::mismatch(a, b).in1 - a.begin());
+    while (common > 0 && (continues_character(a, common) || continues_character(b, common))) --common;
+    for (std::size_t size = 1;; size *= 8) {
+        const Bytes x = fold_head(a.substr(common), size, scratch[0]);
+        const Bytes y = fold_head(b.substr(common), size, scratch[1]);
+        const bool may_change =
+            (common + size < a.size() && y.starts_with(x)) || (common + size < b.size() && x.starts_with(y));
+        if (!may_change) return x.compare(y);
+    }
+}
+
 class Ranking {
   public:
     Ranking(Execution& execution, const SearchRequest& request, ResultPage& out)
@@ -29,6 +50,9 @@ class Ranking {
         const auto collect = [this](DocId page, const Mask& docs, const Scores& scores) {
             add_window(page, docs, scores);
         };
+        constexpr double kTextComparisonNs = 40;
+        if (tags_ != nullptr)
+            selection_.collector_ns = kTextComparisonNs * static_cast<double>(std::bit_width(capacity_));
         KEEL_AWAIT(selection_.run(Selection::Scored{is_scored}, collect));
         if (unread_) KEEL_AWAIT(read_sort_values());
         KEEL_AWAIT(sort_in_steps(std::span{out_.hits}, 0, out_.hits.size(), Order{this}));
@@ -70,20 +94,19 @@ class Ranking {
 
     // ---- Strings
 
-    Bytes text_of(std::uint32_t id, std::string& scratch) const {
-        const Bytes text = tags_ != nullptr ? tags_->text_of({id}) : read_texts_[id];
-        return folds_case_ ? fold_case(text, scratch) : text;
+    [[nodiscard]] Bytes text_of(std::uint32_t id) const {
+        return tags_ != nullptr ? tags_->text_of({id}) : read_texts_[id];
     }
 
     int compare_texts(std::uint32_t a, std::uint32_t b) {
         if (a == kNoSortValue || b == kNoSortValue) return a == kNoSortValue ? 1 : -1;
         if (request_.is_descending) std::swap(a, b);
-        return text_of(a, scratch_[0]).compare(text_of(b, scratch_[1]));
+        return folds_case_ ? compare_folded(text_of(a), text_of(b), scratch_) : text_of(a).compare(text_of(b));
     }
 
     void offer_text(DocId doc, double score, std::uint32_t id) {
         constexpr std::size_t kKeyBytes = 6;
-        const Bytes text = text_of(id, scratch_[0]);
+        const Bytes text = folds_case_ ? fold_head(text_of(id), 4 * kKeyBytes, scratch_[0]) : text_of(id);
         std::int64_t head = 0;
         for (std::size_t i = 0; i < kKeyBytes; ++i)
             head = head << 8 | (i < text.size() ? load<std::uint8_t>(&text[i]) : 0);

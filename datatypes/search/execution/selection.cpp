@@ -87,7 +87,8 @@ Steps Selection::run_windows(const Planner& planner, Matcher& root, Matcher* sco
     constexpr double kMaxWindowNs = 100'000;
     constexpr double kStepNs = 30'000;
     const Contents& contents = execution_.reader().contents();
-    const auto width = static_cast<DocId>(std::clamp<double>(kMaxWindowNs / (1 + planner.cost_per_id()), 1, kPageIds));
+    const auto width =
+        static_cast<DocId>(std::clamp<double>(kMaxWindowNs / (1 + collector_ns + planner.cost_per_id()), 1, kPageIds));
     const double window_ns = width * planner.cost_per_id() + 40 * static_cast<double>(planner.operands() + 1);
     double spent_ns = 0;
     for (DocId next = root.seek(0); next < contents.keys().end(); next = root.seek(next)) {
@@ -104,7 +105,7 @@ Steps Selection::run_windows(const Planner& planner, Matcher& root, Matcher* sco
             if (scored != nullptr && options_.scorer == Scorer::hamming) KEEL_AWAIT(score_payloads(page, docs));
             if (max_score_ > 0) docs.each([this](std::uint32_t at) { scores_[at] /= max_score_; });
             collect(page, docs, scores_);
-            spent_ns += 16 * docs.count();
+            spent_ns += collector_ns * docs.count();
         }
         next = window.end;
         if ((spent_ns += window_ns) < kStepNs) continue;

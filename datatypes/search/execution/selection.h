@@ -27,6 +27,8 @@ class Selection {
 
     // Complete when the collector is first called. A document lacks the distance of a range that it is not in.
     DistancesByClause distances;
+    // An estimate for one document.
+    double collector_ns = 16;
 
   private:
     Steps find_nearest_matches();

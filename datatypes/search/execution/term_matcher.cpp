@@ -63,7 +63,11 @@ void TermMatcher::read(Source& source, DocId end, const Mask& wanted, Mask& matc
     std::span room{found_};
     source.cursor.read_until(end, [&](Occurrence one) {
         if (count == room.size()) [[unlikely]] {
-            found_.resize(std::max<std::size_t>(2 * count, 32));
+            // With the copies for positions. A window can have millions, if its documents repeat a word.
+            constexpr std::size_t kBytesPerOccurrence = 4 * sizeof(Occurrence);
+            if (count == found_.capacity()) execution_.charge(kBytesPerOccurrence * count);
+            if (!execution_.status()) return;
+            found_.resize(count < found_.capacity() ? found_.capacity() : std::max<std::size_t>(2 * count, 32));
             room = found_;
         }
         room[count] = one;
@@ -100,14 +104,14 @@ void TermMatcher::filter(const Window& window, Mask& mask) {
     runs_.resize(0);
     merged_.clear();
     Mask matched;
-    while (next_doc() < end) {
+    while (next_doc() < end && execution_.status()) {
         Source& source = next_source();
         source.cursor.seek(first);
         read(source, end, mask, matched);
         reorder_next(source.cursor.doc());
     }
     if (window.page / kPageIds < copies_.size()) read_copies(window.page, mask, matched);
-    mask = matched;
+    mask = execution_.status() ? matched : Mask{};
 }
 
 std::span<const Occurrence> TermMatcher::merged() {

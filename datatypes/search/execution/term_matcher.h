@@ -6,6 +6,7 @@
 // A heap of a million terms would be slow. So the rare terms of a large expansion are copied into a list for each page.
 #pragma once
 
+#include "datatypes/search/execution/execution.h"
 #include "datatypes/search/execution/scoring.h"
 
 namespace keel::search {
@@ -18,7 +19,8 @@ class TermMatcher final : public Matcher {
     // `words_as_one`: the frequencies of the terms add up. Otherwise their scores do.
     enum class Kind : std::uint8_t { tags, words, words_as_one };
 
-    TermMatcher(const Scoring& scoring, Kind kind, double weight) : scoring_(scoring), kind_(kind), weight_(weight) {
+    TermMatcher(Execution& execution, const Scoring& scoring, Kind kind, double weight)
+        : execution_(execution), scoring_(scoring), kind_(kind), weight_(weight) {
         max_matches = 0;
     }
 
@@ -68,6 +70,7 @@ class TermMatcher final : public Matcher {
     void each_score(std::span<const Occurrence> run, FieldWeights fields, const Window& window, Visit visit) const;
     void score_best_term(const Window& window, const Mask& mask, Scores& scores);
 
+    Execution& execution_;
     const Scoring& scoring_;
     const Kind kind_;
     const double weight_;

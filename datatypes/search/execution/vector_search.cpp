@@ -37,7 +37,7 @@ class CodeBounds {
         const double error = nodes.owner(found.node()).error;
         const double distance = found.distance();
         if (!std::isfinite(error + code_.error)) return {-kUnbounded, kUnbounded};
-        if (norm == 0 || norm_ == 0) share = 1;
+        if (error * error >= norm || double{code_.error} * code_.error >= norm_) share = 1;  // a placeholder for a code
         if (metric_ == Metric::inner_product) {
             const double margin = share * (std::sqrt(norm_) * error + code_.error * (std::sqrt(norm) + error)) +
                                   rounding_ * offset_ + kRounding;
@@ -165,6 +165,10 @@ class VectorSearch {
     }
 
     [[nodiscard]] bool is_sufficient(const hnsw::Neighbors& beam, std::size_t wanted) const {
+        // Copies of one vector can fill a beam, and hide nearer ones.
+        constexpr std::size_t kMaxCopies = 4096;
+        if (beam.size() < kMaxCopies && beam.size() > 2 && beam[beam.size() / 2].distance() == beam.back().distance())
+            return false;
         if (is_range_) {
             const double reach =
                 clause_.radius + std::abs(clause_.radius) * clause_.epsilon.value_or(index_.options().epsilon);
@@ -208,6 +212,7 @@ class VectorSearch {
         KEEL_TRY(const Document document, execution_.reader().open(doc));
         FieldValues values;
         KEEL_TRY(execution_.reader().schema().extract(clause_.field, document, values));
+        read_bytes_ = values.bytes();
         double nearest = kUnbounded;
         for (const VectorView vector : values.vectors(index_.options())) nearest = std::min(nearest, exact.to(vector));
         return nearest;
@@ -227,12 +232,13 @@ class VectorSearch {
     Steps measure_candidates(Distances& out) {
         const ExactDistance exact{query_, index_.options().metric};
         Heap<Ranked> nearest;
+        absl::btree_set<DocId> measured;
         warm_up();
         for (StepMeter meter; !candidates_.empty(); candidates_.pop()) {
             const auto [low, doc] = candidates_.top();
             if (nearest.size() == count_ && (low > nearest.top().first || execution_.must_truncate())) break;
-            if (meter.add(query_.dimension)) co_await kEndOfStep;
-            if (out.contains(doc)) continue;
+            if (meter.add(std::exchange(read_bytes_, 0) / 4)) co_await kEndOfStep;
+            if (!measured.insert(doc).second) continue;
             while (execution_.awaits(doc)) co_await kEndOfStep;
             const Result<double> distance = measure(exact, doc);
             if (!distance) co_await execution_.fail(distance.error());
@@ -257,6 +263,7 @@ class VectorSearch {
     Heap<Ranked, std::greater<>> candidates_;
     Heap<double> upper_bounds_;  // the lowest, of different documents
     absl::btree_set<DocId> bounded_docs_;
+    std::size_t read_bytes_ = 0;  // by the last measure()
 };
 
 Steps search_vectors(Execution& execution, const VectorClause& clause, VectorFilter filter, bool is_range,

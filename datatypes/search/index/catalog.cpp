@@ -53,10 +53,9 @@ Catalog::Totals Catalog::totals() const {
     return sum;
 }
 
-std::size_t Catalog::uncounted_bytes() const {
-    std::size_t bytes = 0;
-    for (const Index* const index : busy_) bytes += index->garbage_bytes();
-    return bytes;
+MemoryState Catalog::memory_for(const Index& index) const {
+    const MemoryState state = index.is_scanning() ? memory_state() : MemoryState::available;
+    return state == MemoryState::exhausted && index.is_scan_replayed_ ? MemoryState::available : state;
 }
 
 // ---- Definitions
@@ -93,6 +92,7 @@ void Catalog::drop(Index& index) {
     const Database* const db = &index.db();
     DatabaseIndexes& group = groups_.at(db);
     index.drop();
+    count_garbage(index);
     cursors.close_all(index);
     busy_.erase(&index);
     for (const Bytes prefix : index.prefixes()) {
@@ -149,7 +149,13 @@ void Catalog::on_reset(const Database& db) {
 
 // ---- Background work
 
+void Catalog::count_garbage(Index& index) {
+    const std::size_t bytes = index.is_dropped() ? 0 : index.garbage_bytes();
+    garbage_bytes_ += bytes - std::exchange(index.reported_garbage_, bytes);
+}
+
 void Catalog::schedule(Index& index) {
+    count_garbage(index);
     if (index.has_work() && !index.is_dropped()) busy_.insert(&index);
 }
 
@@ -158,8 +164,8 @@ Progress Catalog::step() {
     for (std::size_t left = busy_.size(); left > 0; --left) {
         const auto next = busy_.upper_bound(last_stepped_);
         last_stepped_ = next == busy_.end() ? *busy_.begin() : *next;
-        const Progress progress =
-            last_stepped_->step(last_stepped_->is_scanning() && memory_state() == MemoryState::available);
+        const Progress progress = last_stepped_->step(memory_for(*last_stepped_) == MemoryState::available);
+        count_garbage(*last_stepped_);
         if (progress == Progress::working) return progress;
         if (progress == Progress::idle) busy_.erase(last_stepped_);
     }

@@ -57,8 +57,10 @@ class Catalog final : private KeyObserver {
     [[nodiscard]] const UnsupportedIndexes& unsupported() const { return unsupported_; }
     [[nodiscard]] Totals totals() const;
     [[nodiscard]] LazyFree& lazy_free() const { return lazy_free_; }
-    // Memory that step() will free. It should not cause evictions.
-    [[nodiscard]] std::size_t uncounted_bytes() const;
+    // The garbage of all indexes. Like the allocator's free memory, it must not cause evictions.
+    [[nodiscard]] std::size_t uncounted_bytes() const { return garbage_bytes_; }
+    // A scan that the AOF or the primary has started may exceed maxmemory, like an index in a snapshot.
+    [[nodiscard]] MemoryState memory_for(const Index& index) const;
 
     // No index may have its name. The new one is scheduled.
     std::shared_ptr<Index> create(const Database& db, Definition definition, bool scans);
@@ -69,6 +71,7 @@ class Catalog final : private KeyObserver {
     void schedule(Index& index);
 
     [[nodiscard]] bool has_work() const { return !busy_.empty() || has_stale_filters_; }
+
     // Only between commands, and not while loading.
     Progress step();
 
@@ -92,6 +95,7 @@ class Catalog final : private KeyObserver {
     template <typename Visit>
     void each_index_of(const Database& db, Bytes key, Visit visit);
     void update_filters();
+    void count_garbage(Index& index);
 
     Keyspace& keyspace_;
     LazyFree& lazy_free_;
@@ -99,6 +103,7 @@ class Catalog final : private KeyObserver {
     UnsupportedIndexes unsupported_{keyspace_};
     std::set<Index*> busy_;
     Index* last_stepped_ = nullptr;  // only compared
+    std::size_t garbage_bytes_ = 0;
     std::size_t unreported_keys_ = 0;
     bool has_stale_filters_ = false;
 };

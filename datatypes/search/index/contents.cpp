@@ -43,6 +43,20 @@ std::size_t Contents::memory() const {
     return bytes;
 }
 
+std::size_t Contents::unused_bytes() const {
+    std::size_t terms = text_->unused_term_bytes();
+    std::size_t columns = text_->column_bytes() + scores_.memory() + expiry_times_.memory();
+    for (const FieldIndex& index : fields_) {
+        if (index.numbers) columns += index.numbers->column().memory();
+        if (index.vectors) columns += index.vectors->column_bytes();
+        if (index.tags) {
+            columns += index.tags->column().memory();
+            terms += index.tags->dictionary().unused_bytes();
+        }
+    }
+    return terms + keys_.unused_bytes(columns);
+}
+
 void Contents::prefetch(DocId doc) const {
     for (const FieldIndex& index : fields_) {
         if (index.numbers) index.numbers->column().prefetch(doc);

@@ -40,6 +40,8 @@ class Contents {
     [[nodiscard]] const PagedColumn<float>& scores() const { return scores_; }
     [[nodiscard]] const std::vector<FieldId>& vector_fields() const { return vector_fields_; }
     [[nodiscard]] std::size_t memory() const;
+    // The part that only holds the free ids of documents and terms.
+    [[nodiscard]] std::size_t unused_bytes() const;
     [[nodiscard]] bool has_expired(UnixMs now) const { return !expiring_.empty() && expiring_.begin()->first <= now; }
 
     // What compare() will read.

@@ -41,6 +41,9 @@ class Dictionary {
     // The pairs of a term and a document.
     [[nodiscard]] std::size_t records() const { return records_; }
     [[nodiscard]] std::size_t memory() const;
+    [[nodiscard]] std::size_t unused_bytes(std::size_t column_bytes = 0) const {
+        return names_.unused_bytes(terms_.memory() + column_bytes);
+    }
 
     // The caller must then post or retain it.
     TermId intern(Bytes name) { return names_.find_or_add(name); }

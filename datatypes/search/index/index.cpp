@@ -13,6 +13,9 @@ namespace {
 constexpr std::size_t kMaxInlineWork = 12 * 1024;
 // If queries have waited for so many steps, writes are no longer deferred. Otherwise they could starve the queries.
 constexpr std::size_t kMaxAwaitedSteps = 20'000;
+// The same if large documents arrive faster than they are indexed, and a query has recently waited.
+constexpr std::size_t kMaxPostponedJobs = 8;
+constexpr UnixMs kRecentQueryMs = 1000;
 // Beyond it, each write also does a step of the backlog.
 constexpr std::size_t kLongBacklog = 1024;
 constexpr std::size_t kMaxIndexLoads = 32;
@@ -63,8 +66,9 @@ std::size_t Index::pending_vectors() const {
 std::size_t Index::garbage_bytes() const {
     constexpr std::size_t kBacklogBytesPerKey = 64;
     const std::size_t removals = std::min({deferred_removals_, pending_keys(), contents_->size()});
-    std::size_t bytes = backlog_.size() * kBacklogBytesPerKey;
-    if (removals != 0) bytes += contents_->memory() / contents_->size() * removals;
+    const std::size_t unused = contents_->unused_bytes();
+    std::size_t bytes = unused + backlog_.size() * kBacklogBytesPerKey;
+    if (removals != 0) bytes += (std::max(contents_->memory(), unused) - unused) / contents_->size() * removals;
     for (const FieldId id : contents_->vector_fields()) bytes += contents_->field(id).vectors->garbage_bytes();
     return bytes;
 }
@@ -90,6 +94,7 @@ bool Index::is_current() const {
 void Index::start_scan() {
     scan_cursor_ = db_.size() == 0 ? std::nullopt : std::optional<std::uint64_t>{0};
     scanned_keys_ = 0;
+    is_scan_replayed_ = keyspace_.due_keys == DueKeys::show;
 }
 
 void Index::interrupt_readers() {
@@ -142,14 +147,21 @@ void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
         return;
     }
     if (entry != nullptr) last_used_ms = keyspace_.now();
-    if (awaited_steps_ > kMaxAwaitedSteps) urgency = Urgency::now;
+    const bool is_outrun = postponed_jobs_ > kMaxPostponedJobs && keyspace_.now() - awaited_ms_ < kRecentQueryMs;
+    if (awaited_steps_ > kMaxAwaitedSteps || (is_outrun && urgency == Urgency::now_if_small)) urgency = Urgency::now;
     if (is_frozen() || urgency == Urgency::later || (urgency != Urgency::now && entry != nullptr && entry->is_cold())) {
         defer(key);
         if (entry == nullptr) ++deferred_removals_;
         return;
     }
+    if (!backlog_.empty()) backlog_.erase(key);
     apply(key, entry, urgency);
     if (backlog_.size() > kLongBacklog && job_ == nullptr && loading_.empty()) apply_from_backlog();
+}
+
+void Index::postpone_job(Bytes key) {
+    ++postponed_jobs_;
+    defer(key);
 }
 
 // Sets record_ from the value of a key that has not expired.
@@ -166,7 +178,7 @@ void Index::extract(const Entry& entry, const ValueRef& value) {
 void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     if (urgency == Urgency::now && job_ != nullptr && contents_->keys().name(job_->doc) == key) finish_job();
     DocId doc = contents_->keys().find(key).value_or(kNoDoc);
-    if (job_ != nullptr && job_->doc == doc) return defer(key);
+    if (job_ != nullptr && job_->doc == doc) return postpone_job(key);
     if (doc != kNoDoc) contents_->prefetch(doc);
     const bool is_live = entry != nullptr && !entry->due(keyspace_.now());
     const Result<cold::LoadedValue> value =
@@ -182,7 +194,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     if (doc == kNoDoc && !record_.is_live && record_.valid_until == kNoDeadline) return;
 
     const bool is_sliced = contents_->compare(doc, record_) > kMaxInlineWork && urgency != Urgency::now;
-    if (is_sliced && job_ != nullptr) return defer(key);
+    if (is_sliced && job_ != nullptr) return postpone_job(key);
     if (doc == kNoDoc) {
         doc = contents_->add_key(key);
     } else {
@@ -232,11 +244,12 @@ Progress Index::advance(bool may_scan, bool blocks) {
     } else {
         return Progress::waiting;
     }
-    if (pending_keys() == 0) awaited_steps_ = deferred_removals_ = 0;
+    if (pending_keys() == 0) awaited_steps_ = deferred_removals_ = postponed_jobs_ = 0;
     return Progress::working;
 }
 
 Result<Progress> Index::catch_up(bool may_scan, bool blocks) {
+    awaited_ms_ = keyspace_.now();
     if (blocks) interrupt_readers();
     if (is_frozen()) return Progress::waiting;
     if (keyspace_.now() < expired_until_) {  // the clock was set back, so expired keys may be live again

@@ -59,7 +59,7 @@ class Index {
     [[nodiscard]] double scanned_share() const;
     [[nodiscard]] std::size_t pending_keys() const { return backlog_.size() + loading_.size() + (job_ ? 1 : 0); }
     [[nodiscard]] std::size_t pending_vectors() const;
-    // An estimate of what step() will free.
+    // An estimate of what step() will free, and of what only waits to be reused.
     [[nodiscard]] std::size_t garbage_bytes() const;
     [[nodiscard]] bool has_work() const;
     [[nodiscard]] bool is_current() const;
@@ -94,6 +94,7 @@ class Index {
     std::uint64_t uses = 0;
 
   private:
+    friend class Catalog;
     friend class Reader;
 
     struct Job {
@@ -112,6 +113,7 @@ class Index {
     void interrupt_readers();
     void finish_job();
     void defer(Bytes key) { backlog_.emplace(key); }
+    void postpone_job(Bytes key);
     void extract(const Entry& entry, const ValueRef& value);
     void apply(Bytes key, const Entry* entry, Urgency urgency);
     void apply_from_backlog();
@@ -136,6 +138,10 @@ class Index {
     std::optional<std::uint64_t> scan_cursor_;
     std::size_t scanned_keys_ = 0;
     std::size_t deferred_removals_ = 0;
+    std::size_t postponed_jobs_ = 0;
+    UnixMs awaited_ms_ = 0;
+    std::size_t reported_garbage_ = 0;  // to the Catalog
+    bool is_scan_replayed_ = false;
     std::size_t awaited_steps_ = 0;  // since the index was last current
     UnixMs expired_until_ = 0;       // stored keys or fields were left out as of this time
 

@@ -21,6 +21,12 @@ class NameTable {
     // All ids are below it.
     [[nodiscard]] Id end() const { return end_; }
     [[nodiscard]] std::size_t memory() const { return items_.memory() + buckets_.memory() + text_bytes_; }
+    // The part of the table, and of columns with so many bytes, that belongs to free ids.
+    [[nodiscard]] std::size_t unused_bytes(std::size_t column_bytes) const {
+        return free_.empty()
+                   ? 0
+                   : (items_.memory() + buckets_.memory() + column_bytes + sizeof(Id) * end_) / end_ * free_.size();
+    }
     // Valid until the next change.
     [[nodiscard]] Bytes name(Id id) const { return items_[id].name.view(); }
     [[nodiscard]] std::optional<Id> find(Bytes name) const;

@@ -101,8 +101,7 @@ class TextIndex::Writer {
 };
 
 std::size_t TextIndex::memory() const {
-    return words_.memory() + derived_.memory() + stems_.memory() + term_lists_.memory() + fingerprints_.memory() +
-           norms_.memory() + list_bytes_;
+    return words_.memory() + derived_.memory() + stems_.memory() + column_bytes() + list_bytes_;
 }
 
 std::size_t TextIndex::stored_bytes(DocId doc) const {

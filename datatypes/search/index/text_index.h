@@ -38,6 +38,13 @@ class TextIndex {
     [[nodiscard]] const PagedColumn<Norms>& norms() const { return norms_; }
     [[nodiscard]] double total_length() const { return total_length_; }
     [[nodiscard]] std::size_t memory() const;
+    // Of the columns by document.
+    [[nodiscard]] std::size_t column_bytes() const {
+        return term_lists_.memory() + fingerprints_.memory() + norms_.memory();
+    }
+    [[nodiscard]] std::size_t unused_term_bytes() const {
+        return words_.unused_bytes(stems_.memory()) + derived_.unused_bytes();
+    }
     [[nodiscard]] std::size_t stored_bytes(DocId doc) const;
     [[nodiscard]] bool holds(DocId doc, const Record& record) const {
         return fingerprints_.get(doc) == fingerprint(record);

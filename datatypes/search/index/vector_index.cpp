@@ -11,7 +11,7 @@ hnsw::Space space_for(const VectorOptions& options, bool has_float_codes) {
     constexpr std::uint32_t kMinInt8Dimension = 32;
     const bool is_int8 = !has_float_codes && options.dimension >= kMinInt8Dimension;
     return {options.dimension, is_int8 ? hnsw::Quantization::int8 : hnsw::Quantization::float32,
-            hnsw::Geometry::euclidean};
+            options.metric == Metric::inner_product ? hnsw::Geometry::inverted : hnsw::Geometry::euclidean};
 }
 
 }  // namespace
@@ -76,8 +76,15 @@ VectorIndex::Code VectorIndex::encode(VectorView vector) const {
     const hnsw::Space& space = linked_.graph.space();
     const bool is_cosine = options_.metric == Metric::cosine;
     const double length = vector.length();
-    if (length > kMaxLength || length < kMinLength)
-        return {space.encode(vector.scaled(0)), is_cosine ? 2 : static_cast<float>(2 * std::max(length, kMinLength))};
+    if (is_cosine && !std::isnormal(length * length)) {
+        // At the origin, it would be nearer to a query than most neighbors are.
+        constexpr float kFar = 4;
+        std::vector<float> far(vector.dimension);
+        far.at(0) = kFar;
+        return {space.encode(std::move(far)), kFar + 2};
+    }
+    if (!is_cosine && (length > kMaxLength || length < kMinLength))
+        return {space.encode(vector.scaled(0)), static_cast<float>(2 * std::max(length, kMinLength))};
     const std::vector<float> values = vector.scaled(is_cosine ? 1 / length : 1);
     std::string point = space.encode(values);
     const double error = 1.001 * space.error_of(values, point.data()) + kRounding * (is_cosine ? 1 : length);
@@ -122,9 +129,11 @@ void VectorIndex::sample_error(const hnsw::Placement& placement, float error) {
     constexpr int kMaxBalance = 256;
     constexpr float kMaxErrorShare = 0.25F;
     if (linked_.graph.space().quantization() != hnsw::Quantization::int8 || placement.layers.empty()) return;
-    if (hnsw::Space::scale_of(placement.point.data()).norm == 0) return;
+    const float norm = hnsw::Space::scale_of(placement.point.data()).norm;
     const hnsw::Neighbors& nearest = placement.layers.front().candidates;
-    const float distance = std::sqrt(nearest[std::min<std::size_t>(options_.m, nearest.size() - 1)].distance());
+    const hnsw::Neighbor other = nearest[std::min<std::size_t>(options_.m, nearest.size() - 1)];
+    if (error * error >= norm || linked_.owner(other.node()).error == error) return;  // a placeholder, or a duplicate
+    const float distance = std::sqrt(other.distance()) * (options_.metric == Metric::inner_product ? norm : 1);
     coarse_balance_ = std::max(0, coarse_balance_ + (error > kMaxErrorShare * distance ? 1 : -1));
     needs_float_codes_ = needs_float_codes_ || coarse_balance_ > kMaxBalance;
 }

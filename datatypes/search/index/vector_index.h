@@ -5,7 +5,7 @@
 //     a write ─> unlinked ── link_step() ──> linked ── a write ─> dead ── remove_dead() ─> freed
 //
 // Queries scan the unlinked nodes, so a write is visible at once. Those of a FLAT field are never linked.
-// All metrics use a Euclidean space: COSINE normalizes the vectors, and IP only ranks differently in queries.
+// COSINE is the Euclidean distance of normalized vectors. IP links in the inverted space, and queries rank by dot product.
 //
 // Invariant: link_step() may run between the steps of a query. It only appends to the linked nodes, and only lowers the id
 // of an unlinked one. So a query misses nothing if it first scans the unlinked nodes, from the last to the first.
@@ -73,6 +73,9 @@ class VectorIndex {
     [[nodiscard]] std::size_t dead_count() const { return dead_count_; }
     [[nodiscard]] std::size_t memory() const;
     [[nodiscard]] std::size_t garbage_bytes() const;
+    [[nodiscard]] std::size_t column_bytes() const {
+        return fingerprints_.memory() + unlinked_.owners().memory() + linked_.owners().memory();
+    }
     // The int8 codes are too coarse to distinguish neighbors.
     [[nodiscard]] bool needs_float_codes() const { return needs_float_codes_; }
     [[nodiscard]] Code encode(VectorView vector) const;

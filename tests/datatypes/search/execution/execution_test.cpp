@@ -70,6 +70,37 @@ TEST_CASE("search execution: a large expansion keeps the scores and positions of
     CHECK(expanded.page.hits.at(0).score == Approx(listed.page.hits.at(0).score));
 }
 
+TEST_CASE("search execution: the positions of a phrase count for its memory limit") {
+    SearchRunner keel;
+    std::string text;
+    for (int i = 0; i < 20'000; ++i) text += "0 ";
+    keel("FT.CREATE i SCHEMA t TEXT");
+    keel.run({"HSET", "k", "t", text});
+    CHECK(keel.run({"FT.SEARCH", "i", '"' + text.substr(0, 1000) + '"'}).starts_with("-ERR The query needs more"));
+}
+
+TEST_CASE("search execution: SORTABLE text is ordered by its lowercase form") {
+    SearchRunner keel;
+    keel("FT.CREATE i SCHEMA t TEXT SORTABLE");
+    const Strings sorted{"прОчее", "ПРОЧЕЕ a", "прочее B", "прочее bc", "ПРОЧЕЕ É", "прочее ё", "Я"};
+    for (auto text = sorted.rbegin(); text != sorted.rend(); ++text) keel.run({"HSET", *text, "t", *text});
+    CHECK(found_keys(keel, {"*", "SORTBY", "t"}) == sorted);
+}
+
+TEST_CASE("search execution: a writer of large documents does not starve a query") {
+    SearchRunner keel;
+    keel("FT.CREATE i SCHEMA t TEXT");
+    std::string text;
+    for (int i = 0; i < 1000; ++i) text += fmt::format("a_rather_long_word{} ", i);
+    SteppedSearch search{keel, {"*", "NOCONTENT"}};
+    int writes = 0;
+    do {
+        REQUIRE(++writes < 200);
+        keel.run({"HSET", std::to_string(writes % 20), "t", text + std::to_string(writes)});
+    } while (search.step());
+    CHECK(search.finish().starts_with('*'));
+}
+
 TEST_CASE("search execution: phrases, slop, stems and synonyms") {
     SearchRunner keel;
     keel("FT.CREATE i SCHEMA a TEXT b TEXT NOSTEM");

@@ -22,7 +22,8 @@ struct VectorSearchFixture {
     Vector draw(float scale = 1) {
         Vector vector(kDimension);
         for (std::size_t i = 0; i < kDimension; ++i)
-            vector[i] = i < 5 ? scale * (center + static_cast<float>(random.below(20001)) / 10000 - 1) : vector[i - 5];
+            vector[i] = i < intrinsic_dimension ? scale * (center + static_cast<float>(random.below(20001)) / 10000 - 1)
+                                                : vector[i - intrinsic_dimension];
         return vector;
     }
     void set(int key, const Vector& vector) { keel.run({"HSET", std::to_string(key), "v", blob(model[key] = vector)}); }
@@ -59,6 +60,7 @@ struct VectorSearchFixture {
     std::map<int, Vector> model;
     std::string metric = "L2";
     float center = 0;
+    std::size_t intrinsic_dimension = 5;
 };
 
 constexpr Bytes kQuickGraph = "HNSW 10 M 8 EF_CONSTRUCTION 32";
@@ -87,6 +89,19 @@ TEST_CASE_METHOD(VectorSearchFixture, "search vectors: HNSW finds them before, w
     CHECK(vectors().linked().graph.space().quantization() == hnsw::Quantization::int8);
     keel("HSET 1 other 1");
     CHECK(!keel.catalog.has_work());
+}
+
+TEST_CASE_METHOD(VectorSearchFixture, "search vectors: zero and identical vectors do not hide the others") {
+    metric = GENERATE("L2", "COSINE");
+    intrinsic_dimension = kDimension;
+    create("HNSW 8 EF_CONSTRUCTION 64");
+    const Vector repeated = draw(GENERATE(0.0F, 1.0F));
+    for (int i = 0; i < 400; ++i) set(i, repeated);
+    keel.finish_background_work();
+    for (int i = 400; i < 2400; ++i) set(i, draw());
+    keel.finish_background_work();
+    CHECK(recall() >= 0.85);
+    CHECK(vectors().linked().graph.space().quantization() == hnsw::Quantization::int8);
 }
 
 TEST_CASE_METHOD(VectorSearchFixture, "search vectors: data far from the origin gets float codes") {
