@@ -301,7 +301,7 @@ set(e2e_newest test_namespace_feed test_settings_cluster test_settings_compariso
 # Files that CI also runs with sanitizers: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
-             test_backup_credentials test_vector_sets test_search_server test_search_persistence
+             test_backup_credentials test_vector_sets test_search_server test_search_persistence test_search_aggregate test_search_model
              test_store_connections test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
              test_busy_scripts test_script_rights test_scripts test_backing_stores test_store_columns
              test_store_write_behind test_store_write_through test_store_write_commands test_store_fencing test_store_cluster

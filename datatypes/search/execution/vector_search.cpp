@@ -165,10 +165,7 @@ class VectorSearch {
     }
 
     [[nodiscard]] bool is_sufficient(const hnsw::Neighbors& beam, std::size_t wanted) const {
-        // Copies of one vector can fill a beam, and hide nearer ones.
-        constexpr std::size_t kMaxCopies = 4096;
-        if (beam.size() < kMaxCopies && beam.size() > 2 && beam[beam.size() / 2].distance() == beam.back().distance())
-            return false;
+        if (is_filled_by_copies(beam)) return false;
         if (is_range_) {
             const double reach =
                 clause_.radius + std::abs(clause_.radius) * clause_.epsilon.value_or(index_.options().epsilon);

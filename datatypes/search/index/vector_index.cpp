@@ -14,7 +14,20 @@ hnsw::Space space_for(const VectorOptions& options, bool has_float_codes) {
             options.metric == Metric::inner_product ? hnsw::Geometry::inverted : hnsw::Geometry::euclidean};
 }
 
+// Also if it is infinitely far from all nodes, as the origin is in an inverted space.
+bool is_copy(const hnsw::Graph& graph, const hnsw::Placement& placement) {
+    const char* const point = placement.point.data();
+    return placement.layers.front().candidates.front().distance() <= graph.space().distance(point, point);
+}
+
 }  // namespace
+
+bool is_filled_by_copies(const hnsw::Neighbors& beam) {
+    constexpr std::size_t kMaxWidth = 4096;
+    if (beam.size() < 4 || beam.size() >= kMaxWidth) return false;
+    const float median = beam[beam.size() / 2].distance();
+    return 2 * std::ranges::count(beam, median, &hnsw::Neighbor::distance) > std::ssize(beam);
+}
 
 // ---- VectorNodes
 
@@ -146,6 +159,11 @@ Steps VectorIndex::link_last() {
     placement.level = graph.level_for(hash_bytes(placement.point) ^ hash_bytes(keys_.name(owner.doc)));
     placement.width = options_.ef_construction;
     KEEL_AWAIT(hnsw::find_neighbors(graph, placement));
+    while (placement.width < graph.size() && is_filled_by_copies(placement.layers.front().candidates) &&
+           !is_copy(graph, placement)) {
+        placement.width *= 4;
+        KEEL_AWAIT(hnsw::find_neighbors(graph, placement));
+    }
     sample_error(placement, owner.error);
     const hnsw::NodeId node = graph.add(placement.point.data(), placement.level);
     linked_.assign(node, owner);

@@ -20,6 +20,9 @@
 
 namespace keel::search {
 
+// Copies of one vector can fill a beam, and hide other nodes. It should then be wider.
+[[nodiscard]] bool is_filled_by_copies(const hnsw::Neighbors& beam);
+
 // The nodes of a graph with their documents.
 class VectorNodes {
   public:

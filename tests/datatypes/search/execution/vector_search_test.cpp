@@ -100,6 +100,7 @@ TEST_CASE_METHOD(VectorSearchFixture, "search vectors: zero and identical vector
     keel.finish_background_work();
     for (int i = 400; i < 2400; ++i) set(i, draw());
     keel.finish_background_work();
+    CAPTURE(metric, repeated[0]);
     CHECK(recall() >= 0.85);
     CHECK(vectors().linked().graph.space().quantization() == hnsw::Quantization::int8);
 }
