@@ -83,6 +83,19 @@ std::string encode_index(const Index& index, const std::vector<std::string>& ali
     return out;
 }
 
+std::vector<std::string> encode_indexes(const Catalog& catalog) {
+    std::vector<std::string> values;
+    std::map<const Index*, std::vector<std::string>> aliases;
+    const Database* db = nullptr;
+    for (const std::shared_ptr<Index>& index : catalog.all()) {
+        if (std::exchange(db, &index->db()) != &index->db()) {
+            for (const auto& [alias, target] : catalog.aliases(*db)) aliases[target.get()].push_back(alias);
+        }
+        values.push_back(encode_index(*index, aliases[index.get()]));
+    }
+    return values;
+}
+
 struct GraphToSave {
     std::weak_ptr<const Index> index;  // a snapshot must not keep the memory of a dropped one
     FieldId field;
@@ -150,15 +163,7 @@ bool has_definitions(const Keyspace& keyspace) { return keyspace.search != nullp
 std::vector<std::string> save_definitions(const Keyspace& keyspace) {
     if (!has_definitions(keyspace)) return {};
     const Catalog& catalog = *keyspace.search;
-    std::vector<std::string> values;
-    std::map<const Index*, std::vector<std::string>> aliases;
-    const Database* db = nullptr;
-    for (const std::shared_ptr<Index>& index : catalog.all()) {
-        if (std::exchange(db, &index->db()) != &index->db()) {
-            for (const auto& [alias, target] : catalog.aliases(*db)) aliases[target.get()].push_back(alias);
-        }
-        values.push_back(encode_index(*index, aliases[index.get()]));
-    }
+    std::vector<std::string> values = encode_indexes(catalog);
     for (const auto& [id, kept] : catalog.unsupported().all())
         values.push_back(make_envelope(kept.version, *id.first, id.second) + kept.body);
     return values;
@@ -202,6 +207,26 @@ Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value, bool is_clu
                 user_data(keel::quoted(saved.name)), saved.db, user_data(reason));
     catalog.unsupported().add(db, saved.name, {saved.version, std::string{saved.body}, reason});
     return {};
+}
+
+void activate_definitions(Catalog& catalog, const Database& db, Bytes name) {
+    std::string alias_command;
+    append_text(alias_command, kAliasCommand);
+    append_text(alias_command, name);
+    std::vector<std::string> values;
+    for (const auto& [id, kept] : catalog.unsupported().all()) {
+        if (id.first == &db && (id.second == name || kept.body.find(alias_command) != std::string::npos))
+            values.push_back(make_envelope(kept.version, db, id.second) + kept.body);
+    }
+    for (const Bytes value : values) {
+        const SavedIndex saved = SavedIndex::parse(value);
+        if (create_saved_index(catalog, db, saved)) catalog.unsupported().remove(db, saved.name);
+    }
+}
+
+void deactivate_indexes(Keyspace& keyspace) {
+    for (const std::string& value : encode_indexes(*keyspace.search))
+        KEEL_CHECK(load_index_field(keyspace, kIndexField, value, /*is_cluster=*/true).has_value());
 }
 
 }  // namespace keel::search

@@ -123,17 +123,18 @@ void SearchService::drop_if_idle(search::Index& index) {
     const search::Definition& definition = index.definition();
     const std::int64_t idle_ms = deps_.keyspace.now() - std::max(index.last_used_ms, primary_since_ms_);
     if (definition.idle_seconds == 0 || idle_ms / 1000 < definition.idle_seconds) return;
-    if (!search::check_deletable(index, deps_.settings)) {
-        search::drop_with_documents(deps_.keyspace, deps_.effects, index, {});
-        return deps_.executor.drain_effects();
-    }
-    const Result<std::vector<std::string>> documents = search::list_documents(deps_.keyspace, index);
+    const Result<std::vector<std::string>> documents = search::check_deletable(index, deps_.settings)
+                                                           ? search::list_documents(deps_.keyspace, index)
+                                                           : std::vector<std::string>{};
     if (!documents) {
         log_warning("The temporary index {} is kept for another idle period: {}",
                     user_data(keel::quoted(definition.name)), documents.error().text());
         index.last_used_ms = deps_.keyspace.now();
         return;
     }
+    log_notice("Dropping the temporary index {} of database {} and deleting {} documents: it was not used for {} s",
+               user_data(keel::quoted(definition.name)), index.db().index(), documents->size(),
+               definition.idle_seconds);
     search::drop_with_documents(deps_.keyspace, deps_.effects, index, *documents);
     deps_.executor.drain_effects();
 }

@@ -75,6 +75,21 @@ def test_replies_in_both_protocols(c, c3):
                           "results": [{"extra_attributes": dict(zip(row[::2], row[1::2])), "values": []}]}
 
 
+@pytest.mark.parametrize("clauses, total, numbers", [
+    ("SORTBY 1 @n FILTER @n>=598", 2, [598, 599]),
+    ("SORTBY 1 @n FILTER @n>=100", 500, range(100, 110)),
+    ("SORTBY 1 @n MAX 20 FILTER @n>=5", 15, range(5, 20)),
+    ("SORTBY 1 @n LIMIT 10 5 FILTER @n>12", 2, [13, 14]),
+    ("LIMIT 0 5 FILTER @n<1", 1, [0]),
+    ("LIMIT 0 0 FILTER 1", 0, []),
+    ("LIMIT 700 5 FILTER 1", 0, []),
+    ("FILTER @n%2 LIMIT 100 400 FILTER @n>500 LIMIT 1 2", 50, [503, 505]),
+    ("GROUPBY 1 @n LIMIT 0 90 LIMIT 80 50 FILTER @n<82", 2, [80, 81])])
+def test_a_filter_after_a_sort_or_a_limit(c, clauses, total, numbers):
+    fill(c, 600)
+    assert c(*command(clauses)) == [total, *([b"n", b"%d" % n] for n in numbers)]
+
+
 def test_fields_of_hashes(c):
     create(c, "SCHEMA tags TAG price AS p NUMERIC at GEO")
     c("HSET", "a", "tags", "X, y", "price", "1.50", "at", "0,1", "other", 7)
@@ -209,6 +224,27 @@ def test_cursors_are_limited_and_end_with_their_index(c):
     assert c("FT.DROPINDEX", "i") == "OK"
     fill(c, 9)
     assert c("FT.CURSOR", "READ", "i", cursors[0]) == NOT_FOUND
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+def test_cursors_have_their_own_memory_limit(start, policy):
+    with start({"maxmemory-policy": policy}).client(resp=3) as c:
+        fill(c, 1000, "x" * 30_000)
+        maxmemory = stat(c, "used_memory") + 3_000_000
+        assert c("CONFIG", "SET", "maxmemory", maxmemory) == "OK"
+        words = command("LIMIT 0 50 LOAD 1 padding SORTBY 1 @padding WITHCURSOR COUNT 1")
+        replies = [c(*words) for _ in range(40)]
+        assert (c("SET", "new", 1), c("DBSIZE")) == ("OK", 1001)
+        assert "a quarter of 'maxmemory'" in replies[-1]
+        cursors = [reply[1] for reply in replies if not isinstance(reply, Error)]
+        stats = c("FT.INFO", "i")["cursor_stats"]
+        assert stats["global_idle"] == stats["global_total"] == stats["index_total"] == len(cursors)
+        assert 3_000_000 < stats["global_bytes"] <= maxmemory / 4
+        for cursor in cursors:
+            assert c("FT.CURSOR", "READ", "i", cursor)[1] == cursor
+            assert c("FT.CURSOR", "DEL", "i", cursor) == "OK"
+        assert stat(c, "mem_not_counted_for_evict") == 0
+        assert not isinstance(c(*words), Error)
 
 
 def test_an_idle_cursor_is_freed(start):

@@ -196,6 +196,21 @@ def test_unusable_definitions_are_kept_and_reported(start):
 
 
 @plain_only
+def test_cluster_mode_keeps_the_definitions_of_an_aof(start):
+    server, checker = start({"appendonly": "yes"}), start()
+    node = start({"cluster-enabled": "yes", "propagation-error-behavior": "panic"})
+    with server.client() as c:
+        run(c, CREATE, "FT.ALIASADD a i", "FT.ALIASADD b i")
+        save(server, "BGREWRITEAOF")
+        run(c, CREATE_VECTORS, "FT.ALTER a SCHEMA ADD g TAG", "FT.SYNUPDATE i g car auto", "FT.ALIASUPDATE a vectors",
+            "FT.ALIASDEL b", "FT.CREATE gone SCHEMA g TAG", "FT.DROPINDEX gone", *documents(3))
+    before = digest(server)
+    shutil.copytree(server.file("appendonlydir"), node.file("appendonlydir"))
+    node.restart(appendonly="yes")
+    assert "cluster mode" in call(node, "FT.INFO", "vectors") and call(node, "SAVE") == "OK"
+    assert load_into(checker, node.file("dump.rdb")) == before
+
+
 def test_cluster_mode_keeps_the_definitions_without_using_them(start):
     node = load_file(start, snapshot_with((b"keel-index", definition(CREATE))), {"cluster-enabled": "yes"})
     assert "cluster mode" in call(node, *COUNT) and call(node, "SAVE") == "OK"

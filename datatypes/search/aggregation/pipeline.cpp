@@ -29,6 +29,13 @@ Pipeline::Pipeline(const Plan& plan, Source& source) : work_{.source = source} {
     }
 }
 
+void Pipeline::clear_batch() {
+    memory_.measure([this] {
+        work_.batch.clear();
+        return true;
+    });
+}
+
 Steps Pipeline::pull(std::size_t max_rows) {
     Steps steps;
     const auto run_step = [&] {

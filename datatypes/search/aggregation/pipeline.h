@@ -27,10 +27,12 @@ class Pipeline {
     [[nodiscard]] bool has_ended() const { return stages_.back()->has_ended(); }
     // Replaces batch() with the next rows. There may be none although more follow.
     Steps pull(std::size_t max_rows);
+    void clear_batch();
 
     [[nodiscard]] const Status& status() const { return work_.status; }
     [[nodiscard]] const Batch& batch() const { return work_.batch; }
     // The number of matches or groups, less those that were found to be filtered out or deleted.
+    // See also Limit::bounds_total.
     [[nodiscard]] std::size_t total() const { return work_.total; }
     [[nodiscard]] std::size_t memory() const { return memory_.bytes(); }
 

@@ -87,7 +87,8 @@ struct Sort {
 struct Limit {
     std::size_t offset = 0;
     std::size_t count = kAllRows;
-    bool reads_all = false;  // the total depends on the rows beyond the limit
+    bool reads_all = false;     // the total depends on the rows beyond the limit
+    bool bounds_total = false;  // a FILTER follows, so rows outside the limit cannot be counted
 };
 
 struct Reduction {
@@ -134,6 +135,7 @@ struct CursorOptions {
 };
 
 struct Plan {
+    std::size_t bytes = 0;  // that it has allocated
     QueryOptions options;
     Query query;
     bool has_scores = false;

@@ -8,6 +8,7 @@
 #include "datatypes/search/aggregation/clauses.h"
 #include "datatypes/search/aggregation/reduce_clause.h"
 #include "datatypes/search/aggregation/scope.h"
+#include "protocol/base/memory_meter.h"
 
 namespace keel::search::aggregation {
 namespace {
@@ -32,6 +33,7 @@ class Planner {
         if (plan_.has_scores) scope_.define_input("__score", {.kind = Input::Kind::score});
         while (!rest_.empty() && plan_.column_count <= kMaxProperties) KEEL_TRY(add(take_next()));
         if (plan_.column_count > kMaxProperties) return kTooManyProperties;
+        if (needs_default_limit_) add_limit({.count = kDefaultSortedRows});
         scope_.use_as_outputs();
         return {};
     }
@@ -152,18 +154,29 @@ class Planner {
         return std::nullopt;
     }
 
+    // Before the next GROUPBY.
+    [[nodiscard]] bool has_later_filter() const {
+        const auto group = std::ranges::find(rest_, Clause::Kind::group, &Clause::kind);
+        return std::ranges::count(rest_.begin(), group, Clause::Kind::filter, &Clause::kind) != 0;
+    }
+
     Status add_sort(const Clause& clause) {
         Sort sort;
         KEEL_TRY(sort.keys, scope_.use_sort_keys(clause.arguments));
         const bool is_paged = has_limit_ || plan_.cursor || clause.limit.count != kAllRows;
+        const bool is_filtered = has_later_filter();
+        const std::optional<std::size_t> needed = count_needed_rows();
+        needs_default_limit_ = is_filtered && !is_paged && !needed;
         sort.count =
-            std::min(clause.limit.count, count_needed_rows().value_or(is_paged ? kAllRows : kDefaultSortedRows));
+            std::min(clause.limit.count, needed.value_or(is_paged || is_filtered ? kAllRows : kDefaultSortedRows));
         plan_.operations.emplace_back(std::move(sort));
+        if (is_filtered && clause.limit.count != kAllRows) add_limit(clause.limit);
         return {};
     }
 
     void add_limit(Limit limit) {
-        limit.reads_all = limit.count == 0 || (has_filter_ && needs_exact_total_);
+        limit.bounds_total = has_later_filter();
+        limit.reads_all = limit.count == 0 || (has_filter_ && needs_exact_total_ && !limit.bounds_total);
         plan_.operations.emplace_back(limit);
         has_limit_ = true;
     }
@@ -175,17 +188,29 @@ class Planner {
     std::size_t clause_bytes_ = 0;
     bool has_filter_ = false;  // in this scope
     bool has_limit_ = false;
+    bool needs_default_limit_ = false;  // that of the last SORTBY, after the filters
 };
+
+Status fill_plan(Args& args, const Definition& definition, Plan& plan) {
+    const auto query = args.next<Bytes>();
+    KEEL_TRY(const Clauses clauses, split_clauses(args, plan));
+    KEEL_TRY(plan.query, parse_query(query, definition, plan.options));
+    return Planner(plan, definition, clauses).build();
+}
 
 }  // namespace
 
 Result<Plan> parse_aggregate(Args& args, const Definition& definition, int default_dialect) {
     Plan plan;
     plan.options.dialect = default_dialect;
-    const auto query = args.next<Bytes>();
-    KEEL_TRY(const Clauses clauses, split_clauses(args, plan));
-    KEEL_TRY(plan.query, parse_query(query, definition, plan.options));
-    KEEL_TRY(Planner(plan, definition, clauses).build());
+    MemoryMeter meter;
+    Status status;
+    meter.measure([&] {
+        status = fill_plan(args, definition, plan);
+        return true;
+    });
+    if (!status) return status.error();
+    plan.bytes = meter.bytes();
     return plan;
 }
 

@@ -88,13 +88,34 @@ Steps evaluate_rows(const Apply& apply, Workspace& work) {
 
 class LimitStage final : public Stage {
   public:
-    LimitStage(const Limit& limit, Stage& input, Workspace& work) : rest_(limit), input_(input), work_(work) {}
+    LimitStage(const Limit& limit, Stage& input, Workspace& work)
+        : limit_(limit),
+          rest_(limit),
+          input_(input),
+          work_(work),
+          input_total_(work.total),
+          output_total_(work.total) {}
 
     [[nodiscard]] bool has_ended() const override {
         return input_.has_ended() || (rest_.count == 0 && !rest_.reads_all);
     }
 
     Steps pull(std::size_t max_rows) override {
+        return limit_.bounds_total ? pull_and_count(max_rows) : pull_rows(max_rows);
+    }
+
+  private:
+    // The earlier stages lower the total of the input, and the later ones that of the output.
+    Steps pull_and_count(std::size_t max_rows) {
+        const std::size_t dropped_later = output_total_ - std::exchange(work_.total, input_total_);
+        KEEL_AWAIT(pull_rows(max_rows));
+        input_total_ = work_.total;
+        output_total_ = has_ended() ? limit_.count - rest_.count
+                                    : std::min(limit_.count, input_total_ - std::min(input_total_, limit_.offset));
+        work_.total = output_total_ - dropped_later;
+    }
+
+    Steps pull_rows(std::size_t max_rows) {
         if (rest_.offset == 0 && rest_.count != 0) {
             KEEL_AWAIT(input_.pull(std::min(max_rows, rest_.count)));
             rest_.count -= work_.batch.size;
@@ -105,10 +126,12 @@ class LimitStage final : public Stage {
         }
     }
 
-  private:
+    Limit limit_;
     Limit rest_;
     Stage& input_;
     Workspace& work_;
+    std::size_t input_total_;
+    std::size_t output_total_;
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // FT.AGGREGATE and FT.CURSOR.
+#include "conf/settings/memory.h"
 #include "conf/settings/search.h"
 #include "datatypes/command/help.h"
 #include "datatypes/search/aggregation/clauses.h"
@@ -13,8 +14,8 @@ namespace {
 using aggregation::Aggregation;
 
 // After each page. Returns when the cursor expires.
-std::int64_t pause_cursor(const Aggregation& aggregation, const Clock& clock) {
-    aggregation.reader()->follow_changes();
+std::int64_t pause_cursor(Aggregation& aggregation, const Clock& clock) {
+    aggregation.pause();
     return clock.steady_us() + 1000 * aggregation.plan().cursor->idle_ms;
 }
 
@@ -22,21 +23,28 @@ std::int64_t pause_cursor(const Aggregation& aggregation, const Clock& clock) {
 struct FirstPage {
     Cursors& cursors;
     const Clock& clock;
-    LazyFree& lazy_free;
+    Keyspace& keyspace;
+    std::uint64_t maxmemory;
     std::shared_ptr<const aggregation::Plan> plan;
     std::string user;
 
     Steps operator()(Execution& execution, Reply& reply) const {
-        const auto state = std::make_shared<Aggregation>(plan, execution, lazy_free);
+        const auto state = std::make_shared<Aggregation>(plan, execution, keyspace);
         KEEL_AWAIT(state->start(execution));
         KEEL_AWAIT(write_aggregate_reply(execution, *state,
                                          plan->cursor ? plan->cursor->page_rows : aggregation::kAllRows, reply));
         if (!plan->cursor) co_return;
-        Result<Cursors::Id> id = 0;
-        if (!state->pipeline().has_ended())
-            id = cursors.open(execution.reader().index(), user, state, pause_cursor(*state, clock));
+        const Result<Cursors::Id> id = open_cursor(state);
         if (!id) co_await execution.fail(id.error());
         reply.integer(*id);
+    }
+
+    Result<Cursors::Id> open_cursor(const Cursors::State& state) const {
+        if (state->pipeline().has_ended()) return 0;
+        const Index& index = state->reader()->index();
+        const std::int64_t expires_us = pause_cursor(*state, clock);
+        KEEL_TRY(cursors.check_room(index, state->memory(), maxmemory));
+        return cursors.open(index, user, state, state->memory(), expires_us);
     }
 };
 
@@ -69,9 +77,9 @@ Status ft_aggregate(Context& cx) {
              aggregation::parse_aggregate(cx.args, index->definition(), cx.settings.search.default_dialect));
     const auto plan = std::make_shared<const aggregation::Plan>(std::move(parsed));
     Cursors& cursors = live_cursors(cx);
-    return run_query(
-        cx, std::move(index), plan->options.timeout_ms,
-        FirstPage{cursors, cx.clock, cx.keyspace.search->lazy_free(), plan, std::string{cursors.user_of(cx)}});
+    return run_query(cx, std::move(index), plan->options.timeout_ms,
+                     FirstPage{cursors, cx.clock, cx.keyspace, cx.settings.memory.max_bytes, plan,
+                               std::string{cursors.user_of(cx)}});
 }
 
 Status ft_cursor_read(Context& cx) {

@@ -62,6 +62,7 @@ Result<std::shared_ptr<Index>> next_index(Context& cx) {
     }
     KEEL_TRY(require_access(cx, index->definition()));
     ++index->uses;
+    index->last_used_ms = cx.now();
     return index;
 }
 
@@ -80,7 +81,6 @@ Status reply_changed(Context& cx) {
 
 Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
                  QueryAttempt attempt, std::shared_ptr<Reader> reader) {
-    index->last_used_ms = cx.now();
     const Execution::Limits limits = limits_of(cx, timeout_ms);
     Execution execution{*cx.keyspace.search, std::move(index), cx.clock, limits, std::move(reader)};
     if (!limits.blocks) {

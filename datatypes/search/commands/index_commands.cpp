@@ -6,6 +6,7 @@
 #include "conf/settings/cluster.h"
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/replies/info_reply.h"
+#include "datatypes/search/saved_indexes.h"
 
 namespace keel::search {
 
@@ -13,6 +14,9 @@ namespace {
 
 constexpr ErrorText kIndexExists{"Index already exists"};
 constexpr ErrorText kNoSearchInCluster{"ERR FT.CREATE is not supported in cluster mode"};
+constexpr ErrorText kTemporarySkipsScan{
+    "ERR TEMPORARY cannot be used with SKIPINITIALSCAN: after a restart, the index would delete the skipped keys"};
+constexpr ErrorText kMayNotDrop{"NOPERM TEMPORARY needs the permissions of FT.DROPINDEX DD"};
 constexpr ErrorText kAliasExists{"Alias already exists"};
 constexpr ErrorText kAliasIsIndex{"Alias conflicts with an existing index name"};
 constexpr ErrorText kUnknownAlias{"Alias does not exist"};
@@ -30,12 +34,28 @@ void catch_up_briefly(Context& cx, Index& index) {
     catalog.schedule(index);
 }
 
+// The end of a TEMPORARY index is an FT.DROPINDEX DD on behalf of its creator.
+Status require_drop_access(const Context& cx, const Definition& definition) {
+    const std::array<Bytes, 3> words{"ft.dropindex", definition.name, "DD"};
+    Context drop = cx;
+    drop.args = Args{words, 1};
+    for (const std::unique_ptr<Command>& command : cx.registry.all()) {  // find() would miss a renamed one
+        if (command->name() == words.front()) drop.command = command.get();
+    }
+    return require_access(drop, definition, Use::change) ? Status{} : kMayNotDrop;
+}
+
 Status ft_create(Context& cx) {
     if (cx.settings.cluster.enabled && !cx.args.logged()) return kNoSearchInCluster;
     KEEL_TRY(Catalog* const catalog, catalog_of(cx));
     KEEL_TRY(DefinitionRequest request, parse_create(cx.args.rest()));
-    KEEL_TRY(require_access(cx, request.definition, request.definition.idle_seconds != 0 ? Use::change : Use::read));
+    KEEL_TRY(require_access(cx, request.definition));
+    if (request.definition.idle_seconds != 0) {
+        if (request.skips_scan) return kTemporarySkipsScan;
+        KEEL_TRY(require_drop_access(cx, request.definition));
+    }
     if (const std::shared_ptr<Index> existing = catalog->find(cx.db(), request.definition.name)) {
+        existing->last_used_ms = cx.now();
         if (!cx.args.logged()) return kIndexExists;
         if (existing->definition().name == request.definition.name) catalog->drop(*existing);
     }
@@ -54,7 +74,8 @@ Status ft_alter(Context& cx) {
 Status ft_info(Context& cx) {
     KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
     catch_up_briefly(cx, *index);
-    write_info_reply(*index, cx.keyspace.search->memory_state() == MemoryState::exhausted, cx.reply());
+    write_info_reply(*index, cx.keyspace.search->cursors, cx.keyspace.search->memory_state() == MemoryState::exhausted,
+                     cx.reply());
     return {};
 }
 
@@ -112,11 +133,24 @@ Status ft_syndump(Context& cx) {
     return {};
 }
 
+// A cluster node can load the AOF of a standalone server. It keeps the definitions, but has no indexes.
+template <Status (*handler)(Context&)>
+Status change_definition(Context& cx) {
+    if (!cx.settings.cluster.enabled || !cx.args.logged()) return handler(cx);
+    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
+    const std::span<const Bytes> arguments = cx.args.words().subspan(1);
+    for (const Bytes name : arguments.first(std::min<std::size_t>(arguments.size(), 2)))
+        activate_definitions(*catalog, cx.db(), name);
+    Status status = handler(cx);
+    deactivate_indexes(cx.keyspace);
+    return status;
+}
+
 constexpr Bytes kScanComplexity = "O(1), then O(N) in the background, where N is the number of keys";
 
 constexpr CommandSpec kIndexSpecs[] = {
     {.name = "ft.create",
-     .run = ft_create,
+     .run = change_definition<ft_create>,
      .arity = at_least(5),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -129,7 +163,7 @@ constexpr CommandSpec kIndexSpecs[] = {
                "payload-field] [MAXTEXTFIELDS] [TEMPORARY seconds:integer] [NOOFFSETS] [NOHL] [NOFIELDS] [NOFREQS] "
                "[STOPWORDS count:integer [word [word ...]]] [SKIPINITIALSCAN] SCHEMA field type [option [option ...]]"},
     {.name = "ft.alter",
-     .run = ft_alter,
+     .run = change_definition<ft_alter>,
      .arity = at_least(6),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -158,7 +192,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .complexity = "O(N) where N is the number of indexes",
      .summary = "Returns the names of the indexes of the database."},
     {.name = "ft.aliasadd",
-     .run = ft_aliasadd,
+     .run = change_definition<ft_aliasadd>,
      .arity = exactly(3),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -168,7 +202,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .summary = "Adds an alias for an index.",
      .syntax = "alias index"},
     {.name = "ft.aliasupdate",
-     .run = ft_aliasupdate,
+     .run = change_definition<ft_aliasupdate>,
      .arity = exactly(3),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -178,7 +212,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .summary = "Adds an alias, or moves it to another index.",
      .syntax = "alias index"},
     {.name = "ft.aliasdel",
-     .run = ft_aliasdel,
+     .run = change_definition<ft_aliasdel>,
      .arity = exactly(2),
      .flags = Flag::write,
      .categories = Category::search,
@@ -188,7 +222,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .summary = "Removes an alias.",
      .syntax = "alias"},
     {.name = "ft.synupdate",
-     .run = ft_synupdate,
+     .run = change_definition<ft_synupdate>,
      .arity = at_least(4),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,

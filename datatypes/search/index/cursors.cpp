@@ -13,6 +13,8 @@ namespace {
 constexpr ErrorText kCursorNotFound{"Cursor not found"};
 constexpr ErrorText kCursorIsBusy{"TRYAGAIN Another client is reading this cursor"};
 constexpr ErrorText kTooManyCursors{"Too many cursors allocated for index: the limit is 128"};
+constexpr ErrorText kCursorsTooLarge{
+    "ERR Cursors would hold more than a quarter of 'maxmemory' or 1 GB. Close others, or sort or group fewer rows"};
 
 // Random, so that an id from before a restart or a failover is not found. Lua and 32-bit clients can hold it.
 Cursors::Id draw_cursor_id() {
@@ -30,13 +32,37 @@ Cursors::Cursor* Cursors::find(const Index& index, Id id) {
     return found == table->second.end() || found->second.state.expired() ? nullptr : &found->second;
 }
 
-Result<Cursors::Id> Cursors::open(const Index& index, Bytes user, const State& state, std::int64_t expires_us) {
+Cursors::Usage Cursors::usage(const Index& index) const {
+    Usage sum;
+    for (const auto& [owner, table] : tables_) {
+        for (const auto& [id, cursor] : table) {
+            if (cursor.state.expired()) continue;
+            ++sum.count;
+            if (cursor.idle_state != nullptr) ++sum.idle_count;
+            if (owner == &index) ++sum.index_count;
+            sum.bytes += cursor.bytes;
+        }
+    }
+    return sum;
+}
+
+Status Cursors::check_room(const Index& index, std::size_t bytes, std::uint64_t maxmemory) const {
+    constexpr std::uint64_t kMaxBytes = std::uint64_t{1} << 30;
+    const Usage used = usage(index);
+    if (used.index_count == kMaxCursorsPerIndex) return kTooManyCursors;
+    if (used.bytes + bytes > (maxmemory == 0 ? kMaxBytes : std::min(kMaxBytes, maxmemory / 4))) return kCursorsTooLarge;
+    return {};
+}
+
+Cursors::Id Cursors::open(const Index& index, Bytes user, const State& state, std::size_t bytes,
+                          std::int64_t expires_us) {
+    for (auto& [owner, table] : tables_)
+        std::erase_if(table, [](const auto& item) { return item.second.state.expired(); });
+    std::erase_if(tables_, [](const auto& item) { return item.second.empty(); });
     auto& table = tables_[&index];
-    std::erase_if(table, [](const auto& item) { return item.second.state.expired(); });
-    if (table.size() == kMaxCursorsPerIndex) return kTooManyCursors;
     Id id = draw_cursor_id();
     while (table.contains(id)) id = draw_cursor_id();
-    table.emplace(id, Cursor{std::string{user}, state});
+    table.emplace(id, Cursor{std::string{user}, state, bytes});
     put_back(index, id, expires_us);
     return id;
 }

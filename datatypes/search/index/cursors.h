@@ -34,7 +34,18 @@ class Cursors {
     using Id = std::int64_t;
     using State = std::shared_ptr<aggregation::Aggregation>;
 
-    Result<Id> open(const Index& index, Bytes user, const State& state, std::int64_t expires_us);
+    struct Usage {
+        std::size_t count = 0;
+        std::size_t idle_count = 0;
+        std::size_t index_count = 0;
+        std::size_t bytes = 0;  // when they were opened
+    };
+
+    // Of all indexes, except for `index_count`.
+    [[nodiscard]] Usage usage(const Index& index) const;
+    // Whether a cursor of `bytes` may be opened. `maxmemory` is 0 if there is none.
+    Status check_room(const Index& index, std::size_t bytes, std::uint64_t maxmemory) const;
+    Id open(const Index& index, Bytes user, const State& state, std::size_t bytes, std::int64_t expires_us);
     Result<State> take(const Index& index, Id id, Bytes user);
     // Does nothing if the cursor was closed meanwhile.
     void put_back(const Index& index, Id id, std::int64_t expires_us);
@@ -49,6 +60,7 @@ class Cursors {
     struct Cursor {
         std::string user;
         State::weak_type state;
+        std::size_t bytes;
         State idle_state{};
         std::int64_t expires_us = 0;
     };

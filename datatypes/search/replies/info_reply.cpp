@@ -124,6 +124,15 @@ void write_sizes(const Index& index, InfoMap& map) {
         map[name].number(0);
 }
 
+void write_cursor_usage(const Cursors::Usage& usage, Reply& reply) {
+    InfoMap map{reply};
+    map.count("global_idle", usage.idle_count);
+    map.count("global_total", usage.count);
+    map.count("index_capacity", kMaxCursorsPerIndex);
+    map.count("index_total", usage.index_count);
+    map.count("global_bytes", usage.bytes);
+}
+
 void write_failures(const Index::Failures& failures, bool is_paused, Reply& reply) {
     InfoMap map{reply};
     map.count("indexing failures", failures.count);
@@ -134,7 +143,7 @@ void write_failures(const Index::Failures& failures, bool is_paused, Reply& repl
 
 }  // namespace
 
-void write_info_reply(const Index& index, bool is_out_of_memory, Reply& reply) {
+void write_info_reply(const Index& index, const Cursors& cursors, bool is_out_of_memory, Reply& reply) {
     const Definition& definition = index.definition();
     InfoMap map{reply};
     map["index_name"].bulk(definition.name);
@@ -153,6 +162,7 @@ void write_info_reply(const Index& index, bool is_out_of_memory, Reply& reply) {
     map.count("pending_keys", index.pending_keys());
     map.count("pending_vectors", index.pending_vectors());
     map.count("number_of_uses", index.uses);
+    write_cursor_usage(cursors.usage(index), map["cursor_stats"]);
     if (!definition.stop_words.is_default()) map.list("stopwords_list", definition.stop_words.words());
     write_failures(index.failures(), is_out_of_memory && index.is_scanning(), map["Index Errors"]);
 }

@@ -1,12 +1,27 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/backup/restore/index_copier.h"
 
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "datatypes/search/parsing/definition.h"
 #include "datatypes/search/saved_indexes.h"
+#include "protocol/base/words.h"
 #include "tools/backup/requests.h"
 
 namespace keel::backup {
 
 namespace {
+
+bool is_temporary(const search::SavedIndex& index) {
+    const Result<search::SavedIndex::Commands> commands = index.commands();
+    if (!commands) return false;
+    const auto arguments = std::span{commands->front()}.subspan(1);
+    const Result<search::DefinitionRequest> parsed = search::parse_create(arguments);
+    // The destination may understand options of a newer release.
+    return parsed ? parsed->definition.idle_seconds != 0 : std::ranges::count(arguments, Bytes{"TEMPORARY"}) != 0;
+}
 
 // Returns false if the index exists.
 Result<bool> create_index(client::Connection& server, const search::SavedIndex& index) {
@@ -30,6 +45,11 @@ Status copy_indexes(const Options& options, std::int64_t only_database, client::
     for (const ReplyValue& definition : definitions.elements) {
         const search::SavedIndex index = search::SavedIndex::parse(definition.text);
         if (only_database >= 0 && index.db != only_database) continue;
+        if (is_temporary(index)) {
+            fmt::print(stderr, "Note: skipped the TEMPORARY search index {}, which would delete keys\n",
+                       keel::quoted(index.name));
+            continue;
+        }
         KEEL_TRY(Destination::Node* const node,
                  destination.node(destination.primary_of(index.name), options.to_database.value_or(index.db)));
         const Result<bool> created = options.dry_run ? Result<bool>{true} : create_index(*node->connection, index);

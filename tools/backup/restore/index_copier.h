@@ -2,7 +2,9 @@
 //
 // Creates the search indexes of the temporary server on the destination, because a flush has dropped them with the keys.
 //
-// Invariant: an index that the destination already has stays unchanged.
+// Invariants:
+//   1. An index that the destination already has stays unchanged.
+//   2. No TEMPORARY index is created: it would later delete keys of the destination.
 #pragma once
 
 #include "tools/backup/options.h"

@@ -33,6 +33,14 @@ std::uint64_t available_memory_bytes() {
     return std::min(kilobytes * 1024, cgroup_memory_limit().value_or(UINT64_MAX));
 }
 
+// A TEMPORARY search index would delete its documents during a long restore. Until now, import-mode has prevented that.
+// It cannot stay on, because a scan must remove the expired keys that it skips.
+Status stop_active_expiry(client::Connection& server) {
+    KEEL_TRY(request(server, {"DEBUG", "SET-ACTIVE-EXPIRE", "0"}));
+    KEEL_TRY(request(server, {"CONFIG", "SET", "import-mode", "no"}));
+    return {};
+}
+
 }  // namespace
 
 Result<std::string> find_server_program(const std::string& configured) {
@@ -85,7 +93,7 @@ std::vector<std::string> ScratchServer::command_line(int databases) const {
     constexpr Bytes kSettings =
         "--port 0 --unixsocket socket --appendonly yes --appendfsync no --auto-aof-rewrite-percentage 0 "
         "--aof-load-truncated no --propagation-error-behavior panic --proto-max-bulk-len 1024gb --loglevel warning "
-        "--enable-debug-command local";
+        "--enable-debug-command local --import-mode yes";
     std::vector<std::string> arguments{program_, "--save", "", "--databases", std::to_string(databases)};
     for (const Bytes word : client::split(kSettings, " ")) arguments.emplace_back(word);
     if (memory_bytes_ == 0) return arguments;
@@ -146,7 +154,7 @@ Status ScratchServer::await_loading() {
         const auto info = read_info(*connection_, "persistence");
         reached_ms = steady_ms();
         if (!info) continue;
-        if (info->text("loading") == "0") return {};
+        if (info->text("loading") == "0") return stop_active_expiry(*connection_);
         if (!grow_if_thrashing()) continue;  // the server may have exited
         KEEL_TRY(progress.update(static_cast<std::int64_t>(info->number("loading_loaded_perc")), 100));
     }
