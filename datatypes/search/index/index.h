@@ -90,7 +90,7 @@ class Index {
     // Before the keys are loaded. Invalid arguments are ignored.
     void load_links(FieldId field, Bytes chunk);
 
-    UnixMs last_used_ms;  // by a query or a write
+    UnixMs last_used_ms;  // by a command or a write
     std::uint64_t uses = 0;
 
   private:
