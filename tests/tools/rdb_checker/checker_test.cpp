@@ -111,6 +111,7 @@ TEST_CASE("keel-check-rdb: for a program") {
   "functions": [
     {"name": "one", "bytes": 22}
   ],
+  "indexes": [],
   "keys": 4, "expiring": 1, "elements": 6, "bytes": 56, "expired": 1, "empty": 0,
   "databases": [
     {"database": 0, "keys": 3, "expiring": 1, "elements": 3, "bytes": 42},
