@@ -323,16 +323,16 @@ void ReplicaLink::introduce() {
         append_request(out, words);
         expected_.push_back(Reply::configure);
     };
-    configure(
-        {"REPLCONF", "listening-port", integer_text(own_port()), "capa", verify::kCapability, "capa", "keel-search"});
+    configure({"REPLCONF", "listening-port", integer_text(own_port()), "capa", verify::kCapability});
     if (!settings.announce_ip.empty()) configure({"REPLCONF", "ip-address", settings.announce_ip});
     // At most ten arguments each: a primary closes the connection of an unauthenticated client that sends more.
     configure({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "node:" + identity_.node});
     if (settings.dual_channel) configure({"REPLCONF", "capa", "dual-channel"});
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
+    // A host with a profile is a whole server, which also has search.
     if (const std::string text = host_.profile_for_handshake(); !text.empty())
-        configure({"REPLCONF", "capa", "settings:" + text});
+        configure({"REPLCONF", "capa", "keel-search", "capa", "settings:" + text});
     if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
     configure(
         {"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "version", identity_.version});
