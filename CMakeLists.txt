@@ -146,6 +146,8 @@ set(KEEL_JOINED_FOLDERS
   "datatypes/hash datatypes/list"
   "datatypes/timeseries datatypes/timeseries/rdb datatypes/timeseries/rules"
   "persistence persistence/rdb persistence/forkless"
+  "cluster/atomic cluster/fanout"
+  "server/fanout server/search"
   "server server/replication server/storage"
   "server/debug server/info server/memory server/metrics server/observers"
   "server/acl server/audit server/core server/process server/session"

@@ -75,6 +75,11 @@ void add_failover(Rows& rows) {
                           "Serve reads for this node's slots while the cluster is down."));
     rows.push_back(yes_no("cluster-allow-pubsubshard-when-down", clu<&Cluster::allow_pubsubshard_when_down>, {},
                           "Serve sharded Pub/Sub for this node's slots while the cluster is down."));
+    rows.push_back(yes_no("cluster-fanout-queries", clu<&Cluster::fanout_queries>, {},
+                          "Answer time series queries by label for all shards, instead of this node's alone."));
+    rows.push_back(integer("cluster-fanout-timeout", clu<&Cluster::fanout_timeout_ms>, {1, kMaxInt}, {},
+                           "Milliseconds that a command over all shards waits for them. Search queries have their own "
+                           "timeouts."));
 }
 
 void add_announcement(Rows& rows) {

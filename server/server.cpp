@@ -24,6 +24,7 @@
 #include "server/commands/families.h"
 #include "server/compared_settings.h"
 #include "server/debug/key_digests.h"
+#include "server/fanout/fanout_service.h"
 #include "server/http/metrics_port.h"
 #include "server/namespaces/change_feeds.h"
 #include "server/namespaces/namespace_limits.h"
@@ -142,6 +143,22 @@ void apply_feed_settings(Server& server) {
     server.removals.set_last_value_reader(
         [&writer](const Database& db, const Entry& entry) { writer.keep_last_value(db, entry); });
     server.feeds->directory().configure();
+}
+
+void set_up_fanout(Server& server) {
+    server.fanout = std::make_unique<FanoutService>(FanoutDependencies{
+        server.cluster_deps, server.users, server.lazy_free,
+        [&server](int socket) -> Session& {
+            return server.clients.adopt({socket, "shardlink:0", "shardlink:0", false, false, nullptr});
+        },
+        [&server](std::uint64_t session_id) { server.sliced_replies.wake(session_id); },
+        [&server](Session& session, const Call& call) {
+            return server.dispatcher.check_permissions(session, call, acl::Where::toplevel);
+        }});
+    server.dispatcher.context().shards = server.fanout.get();
+    server.migrations.on_key_moved = [&server](Bytes key) {
+        server.cluster->departures().note(slot_of(key), server.clock.steady_us());
+    };
 }
 
 }  // namespace
@@ -364,6 +381,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         if (stores) stores->on_disconnect(session);
         audit.record_disconnect(session);
         replicator.forget(session);
+        if (fanout) fanout->sessions().on_close(session.id);
         reserved_connections.on_close(session);
     });
     reserved_connections.set_voter_host_check([this](Bytes host) {
@@ -384,6 +402,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().precomputed = &precomputations;
     dispatcher.context().authorizer = &undeclared_keys;
     dispatcher.context().encode_value = rdb::dump_value;
+    if (cluster) set_up_fanout(*this);
     apply_settings();
     apply_store_settings();
     apply_namespace_settings();
@@ -479,6 +498,7 @@ void Server::reset_statistics() {
     memory_limit.reset_exceeded();
     replicator.node().replicas().reset_figures();
     if (cluster) cluster->use().reset();
+    if (fanout) fanout->reset_counters();
     registry.each([](Command& command) { command.stats = {}; });
 }
 

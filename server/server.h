@@ -107,6 +107,7 @@ class BackingStores;
 class ChangeFeeds;
 class ClusterNode;
 class CommandFamilies;
+class FanoutService;
 class KeyDigests;
 class MetricsPort;
 class NamespaceLimits;
@@ -200,6 +201,7 @@ struct Server {
     Discovery discovery;
     ConsistencyGate consistency;
     WriteGate write_gate;
+    std::unique_ptr<FanoutService> fanout;  // null outside cluster mode; before all that holds its rounds
     std::unique_ptr<SearchService> search;  // before the sliced queries, which use its indexes
     SlicedReplies sliced_replies;
     Precomputations precomputations{*this};

@@ -8,6 +8,7 @@
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/used_memory.h"
 #include "server/cluster/cluster_node.h"
+#include "server/fanout/fanout_service.h"
 #include "server/http/metrics_port.h"
 #include "server/namespaces/namespace_limits.h"
 #include "server/process/crash_report.h"
@@ -48,6 +49,18 @@ void schedule_stores_and_pause_end(Server& server) {
         });
 }
 
+void schedule_cluster_tasks(Scheduler& scheduler, ClusterNode& node, FanoutService& fanout) {
+    scheduler.add_settle(
+        [&node, &fanout] {
+            node.work();
+            fanout.work();
+        },
+        [&node, &fanout](std::int64_t now_us) {
+            return std::min({node.next_tick_us(), node.transfers().next_work_us(now_us), fanout.next_work_us()});
+        });
+    scheduler.add_periodic([&fanout] { fanout.cron(); });
+}
+
 // Timeouts come after every condition that may end a wait in the same iteration.
 void schedule_settle_tasks(Server& server) {
     constexpr std::int64_t kFailoverPollUs = 5000;
@@ -55,11 +68,7 @@ void schedule_settle_tasks(Server& server) {
     schedule_stores_and_pause_end(server);
     if (SentinelNode* const node = server.sentinel.get())
         scheduler.add_settle([node] { node->work(); }, [node](std::int64_t) { return node->next_tick_us(); });
-    if (ClusterNode* const node = server.cluster.get())
-        scheduler.add_settle([node] { node->work(); },
-                             [node](std::int64_t now_us) {
-                                 return std::min(node->next_tick_us(), node->transfers().next_work_us(now_us));
-                             });
+    if (server.cluster) schedule_cluster_tasks(server.scheduler, *server.cluster, *server.fanout);
     scheduler.add_settle([&server] { server.migrations.settle(); },
                          [&server](std::int64_t) { return server.migrations.next_look_us(); });
     scheduler.add_settle(

@@ -39,6 +39,8 @@ struct Cluster {
     bool slot_import_evicts = false;
     std::uint64_t slot_migration_log_entries = 1000;
     std::int64_t slot_migration_failover_bytes = 0;  // pause when this much is still to send; -1: any amount
+    bool fanout_queries = false;
+    std::int32_t fanout_timeout_ms = 30'000;
 };
 
 }  // namespace keel

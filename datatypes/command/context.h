@@ -24,6 +24,7 @@
 namespace keel {
 
 class PrecomputedResults;
+class Shards;
 class Slicer;
 
 struct Context {
@@ -51,6 +52,7 @@ struct Context {
     // The payload of DUMP, whose format belongs to a higher layer. For the life of the dispatcher; null in unit tests.
     Result<std::string> (*encode_value)(const ValueRef&, const SettingsView&) = nullptr;
     PrecomputedResults* precomputed = nullptr;  // for the life of the dispatcher; null: handlers compute everything
+    Shards* shards = nullptr;                   // for the life of the dispatcher; null outside cluster mode
 
     [[nodiscard]] Reply& reply() const { return *out; }
     [[nodiscard]] Database& db() const { return *database; }

@@ -36,6 +36,8 @@ struct SlicedOutput {
     Steps worker_steps{};         // they may use only the pinned value and their own data, and not the small heap
     bool avoids_workers = false;  // those steps run in slices too
     bool is_waiting = false;      // set by an interleaved step that could do nothing; it ends the command's slice
+    bool is_sleeping = false;     // with is_waiting: it is not polled, but woken by the server
+    std::size_t received_bytes = 0;  // the replies of other nodes, which count for the client's limits
 
     void append_to_bulk(Bytes bytes) {
         reply.raw(bytes);

@@ -118,6 +118,7 @@ enum class Flag : std::uint64_t {
     script_allows_stale = 1ULL << 32,  // never in a definition: the script has declared `allow-stale`
     reads_namespace = 1ULL << 33,      // its first argument is a namespace, whose keys it reads
     uses_index = 1ULL << 34,           // it reads or deletes the documents of a search index
+    may_fan_out = 1ULL << 35,          // it covers all shards under `cluster-fanout-queries yes`
 };
 constexpr Flag operator|(Flag a, Flag b) {
     return static_cast<Flag>(static_cast<std::uint64_t>(a) | static_cast<std::uint64_t>(b));
@@ -307,6 +308,7 @@ struct CommandSpec {
     KeyFinder find_keys = nullptr;
     DatabaseFinder find_database = nullptr;
     Planner precompute = nullptr;
+    Handler::Plain fan_out = nullptr;  // coordinates it under CLUSTER FANOUT (fanout.h); null: its tips suffice
     Group group = Group::generic;
     Bytes since = "1.0.0";
     Bytes complexity = {};

@@ -46,6 +46,7 @@ enum class Type : std::uint8_t {
     tdigest,
     vector_set,
     array,  // no module in Redis: it has an RDB tag of its own
+    suggestions,
 };
 inline constexpr unsigned kFirstExtension = 8;
 constexpr bool is_extension(Type type) { return static_cast<unsigned>(type) >= kFirstExtension; }
@@ -57,7 +58,7 @@ constexpr std::uint8_t extension_form(Type type) {
 constexpr bool is_indexed(Type type) { return type == Type::timeseries; }
 // Members of these may have deadlines of their own: their ops have next_deadline and remove_due.
 constexpr bool members_may_expire(Type type) { return type == Type::hash; }
-inline constexpr std::size_t kTypeCount = static_cast<std::size_t>(Type::array) + 1;
+inline constexpr std::size_t kTypeCount = static_cast<std::size_t>(Type::suggestions) + 1;
 static_assert(kTypeCount - kFirstExtension <= 16, "an entry keeps an extension type in its four form bits");
 // The type code of every extension type in an entry, and their form in a cold entry.
 inline constexpr unsigned kExtensionCode = 5;

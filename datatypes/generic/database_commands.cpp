@@ -4,6 +4,7 @@
 #include "conf/settings/memory.h"
 #include "datatypes/command/context.h"
 #include "datatypes/command/database_index.h"
+#include "datatypes/command/fanout.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/keyspace/database_namespaces.h"
 
@@ -13,8 +14,15 @@ namespace {
 
 // DBSIZE
 Status dbsize(Context& cx) {
-    cx.reply().integer(static_cast<std::int64_t>(cx.keyspace.visible_size(cx.db())));
+    KEEL_TRY(const SelectedKeys selected, select_keys(cx));
+    cx.reply().integer(static_cast<std::int64_t>(selected ? selected->count(cx.db()) : cx.keyspace.visible_size(cx.db())));
     return {};
+}
+
+Steps add_shard_sizes(Coordinator& coordinator) {
+    ShardReplies replies;
+    KEEL_AWAIT(coordinator.ask({}, replies));
+    if (const Status added = add_integers(replies, coordinator.reply()); !added) coordinator.fail(added.error());
 }
 
 // [ASYNC | SYNC]: whether to free in the background.
@@ -80,6 +88,7 @@ constexpr CommandSpec kDatabaseRows[] = {
      .arity = exactly(1),
      .flags = Flag::readonly | Flag::fast,
      .categories = Category::keyspace,
+     .fan_out = coordinated<add_shard_sizes>,
      .group = Group::server,
      .since = "1.0.0",
      .complexity = "O(1)",

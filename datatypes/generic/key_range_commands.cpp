@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
+#include "datatypes/command/fanout.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/keyspace/namespaces.h"
@@ -32,6 +33,7 @@ struct KeyRangeRequest {
     KeyInterval interval{};
     KeyOrder order = KeyOrder::ascending;
     std::size_t limit = 100;
+    SelectedKeys selected{};
 };
 
 // ---- Arguments
@@ -88,10 +90,30 @@ Result<const Namespace*> find_ordered_namespace(const Context& cx, Bytes name) {
 
 // ---- At once
 
+// For the target of a migration. A walk of the index would pass all other keys of the range.
+std::vector<Bytes> read_range_in_slots(const Database& db, std::span<const std::uint16_t> slots,
+                                       const KeyRangeRequest& request) {
+    std::vector<Bytes> keys;
+    const auto add = [&](const Entry& entry) {
+        if (request.interval.contains(entry.key()) && request.selected->has(entry.key())) keys.push_back(entry.key());
+    };
+    for (const std::uint16_t slot : slots) {
+        for (auto cursor = db.scan_slot(KeyScope::visible, slot, 0, add); cursor != 0;)
+            cursor = db.scan_slot(KeyScope::visible, slot, cursor, add);
+    }
+    const auto end = keys.begin() + static_cast<std::ptrdiff_t>(std::min(request.limit, keys.size()));
+    std::ranges::partial_sort(keys, end,
+                              [&](Bytes a, Bytes b) { return request.order == KeyOrder::ascending ? a < b : b < a; });
+    keys.erase(end, keys.end());
+    return keys;
+}
+
 // Returns nothing if the command should run in slices.
 std::optional<std::vector<Bytes>> read_key_range(const Context& cx, const OrderedKeys& index,
                                                  const KeyRangeRequest& request) {
     constexpr std::size_t kMaxBytesAtOnce = std::size_t{1} << 20;
+    if (const auto slots = request.selected ? request.selected->few_slots(cx.db()) : std::nullopt)
+        return read_range_in_slots(cx.db(), *slots, request);
     OrderedWalk walk{index, request.interval, request.order};
     std::vector<Bytes> keys;
     std::vector<const Entry*> entries;
@@ -102,7 +124,7 @@ std::optional<std::vector<Bytes>> read_key_range(const Context& cx, const Ordere
         walk.collect(index, std::max(request.limit - keys.size(), std::min(skipped, kLongReplyElements)), entries);
         for (const Entry* const entry : entries) {
             if (keys.size() == request.limit) break;
-            if (cx.db().is_in(KeyScope::visible, *entry))
+            if (cx.db().is_in(KeyScope::visible, *entry) && is_selected(request.selected, entry->key()))
                 bytes += keys.emplace_back(entry->key()).size();
             else
                 ++skipped;
@@ -117,10 +139,12 @@ std::optional<std::vector<Bytes>> read_key_range(const Context& cx, const Ordere
 // Keeps the first `limit` keys in the request's order.
 class FirstKeys final : public PointInTimeScan::Visitor {
   public:
-    FirstKeys(KeyOrder order, std::size_t limit) : keys_(InOrder{order}), limit_(limit) {}
+    explicit FirstKeys(const KeyRangeRequest& request)
+        : keys_(InOrder{request.order}), limit_(request.limit), selected_(request.selected) {}
 
     void visit(std::span<const Entry* const> entries) override {
         for (const Entry* const entry : entries) {
+            if (!is_selected(selected_, entry->key())) continue;
             if (keys_.size() == limit_) {
                 if (!keys_.key_comp()(entry->key(), *keys_.rbegin())) continue;
                 keys_.erase(std::prev(keys_.end()));
@@ -146,11 +170,12 @@ class FirstKeys final : public PointInTimeScan::Visitor {
 
     std::set<std::string, InOrder> keys_;
     std::size_t limit_;
+    SelectedKeys selected_;
 };
 
 // Only the first step uses `cx`, `space` and `request`.
 Steps key_range_in_steps(const Context& cx, const Namespace& space, const KeyRangeRequest& request, SlicedOutput& out) {
-    FirstKeys first{request.order, request.limit};
+    FirstKeys first{request};
     {
         PointInTimeRange range{cx.keyspace, cx.db(), space.settings().prefix,
                                OrderedWalk{*space.order(), request.interval, request.order}, first};
@@ -169,6 +194,7 @@ Steps key_range_in_steps(const Context& cx, const Namespace& space, const KeyRan
 Status keyrange(Context& cx) {
     KEEL_TRY(KeyRangeRequest request, parse_key_range(cx.args));
     KEEL_TRY(const Namespace* const space, find_ordered_namespace(cx, request.name));
+    KEEL_TRY(request.selected, select_keys(cx));
     KeyInterval whole = KeyInterval::with_prefix(space->settings().prefix);
     request.interval.raise_from(std::move(whole.from));
     if (whole.to) request.interval.lower_to(std::move(*whole.to));
@@ -183,6 +209,29 @@ Status keyrange(Context& cx) {
     return {};
 }
 
+// ---- Over all shards
+
+Steps merge_key_ranges(Coordinator& coordinator, KeyOrder order, std::size_t limit) {
+    ShardReplies replies;
+    KEEL_AWAIT(coordinator.ask({}, replies));
+    SortedMerge merge{replies, order == KeyOrder::descending};
+    coordinator.reply().array(std::min(limit, merge.size()));
+    StepMeter meter;
+    for (ReplyCursor* in = merge.next(); in != nullptr && limit != 0; in = merge.next(), --limit) {
+        const Bytes key = in->text();
+        coordinator.reply().bulk(key);
+        if (meter.add(key.size())) co_await kEndOfStep;
+    }
+    if (!merge.status()) coordinator.fail(merge.status().error());
+}
+
+Status keyrange_of_cluster(Context& cx) {
+    KEEL_TRY(const KeyRangeRequest request, parse_key_range(cx.args));
+    return cx.shards->coordinate(cx, [order = request.order, limit = request.limit](Coordinator& coordinator) {
+        return merge_key_ranges(coordinator, order, limit);
+    });
+}
+
 constexpr Bytes kKeyRangeTips[] = {"request_policy:all_shards", "response_policy:special"};
 
 constexpr CommandSpec kKeyRangeRows[] = {
@@ -191,6 +240,7 @@ constexpr CommandSpec kKeyRangeRows[] = {
      .arity = at_least(4),
      .flags = Flag::readonly | Flag::reads_namespace,
      .categories = Category::keyspace,
+     .fan_out = keyrange_of_cluster,
      .since = "0.1.0",
      .complexity = "O(log(N)+M) where N is the number of keys in the namespace, and M the number of keys returned",
      .summary = "Returns the names of the keys of an ordered namespace within a range, in byte order.",

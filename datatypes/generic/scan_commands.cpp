@@ -11,6 +11,7 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/command/scan_args.h"
+#include "datatypes/command/fanout.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/generic/families.h"
 #include "datatypes/keyspace/namespaces.h"
@@ -159,12 +160,13 @@ void each_in_slot(const Database& db, std::uint16_t slot, F&& visit) {
 // The keys that matched, and had not expired, when the command began.
 class KeyMatcher final : public PointInTimeScan::Visitor {
   public:
-    KeyMatcher(Bytes pattern, UnixMs horizon, SlicedOutput& out)
-        : pattern_(pattern), matches_all_(pattern == "*"), horizon_(horizon), out_(out) {}
+    KeyMatcher(Bytes pattern, UnixMs horizon, SlicedOutput& out, SelectedKeys selected = nullptr)
+        : pattern_(pattern), matches_all_(pattern == "*"), horizon_(horizon), out_(out), selected_(std::move(selected)) {}
 
     void visit(std::span<const Entry* const> entries) override {
         for (const Entry* const entry : entries) {
             if (entry->due(horizon_) || (!matches_all_ && !glob_match(pattern_, entry->key()))) continue;
+            if (!is_selected(selected_, entry->key())) continue;
             out_.reply.bulk(entry->key());
             ++out_.length;
         }
@@ -175,6 +177,7 @@ class KeyMatcher final : public PointInTimeScan::Visitor {
     bool matches_all_;
     UnixMs horizon_;
     SlicedOutput& out_;
+    SelectedKeys selected_;
 };
 
 // The first step copies the pattern.
@@ -186,6 +189,19 @@ Steps keys_in_steps(Database& db, Bytes pattern, UnixMs horizon, const SlotFilte
     if (hidden != nullptr) slots = slot ? slots & ~*hidden : ~*hidden;
     PointInTimeScan scan{db, matcher, slot || hidden != nullptr ? &slots : nullptr};
     while (scan.step()) co_await kEndOfStep;
+}
+
+// For a shard that has keys which it does not answer for.
+Steps selected_keys_in_steps(Database& db, Bytes pattern, UnixMs horizon, SelectedKeys selected, SlicedOutput& out) {
+    KeyMatcher matcher{pattern, horizon, out, selected};
+    PointInTimeScan scan{db, matcher, &selected->slots};
+    while (scan.step()) co_await kEndOfStep;
+}
+
+Steps concatenate_shard_keys(Coordinator& coordinator) {
+    ShardReplies replies;
+    KEEL_AWAIT(coordinator.ask({}, replies));
+    KEEL_AWAIT(concatenate(coordinator, replies));
 }
 
 // Only the first step uses the arguments, except for `out`.
@@ -221,6 +237,12 @@ Status reply_with_ordered_keys(Context& cx, Bytes pattern, const PatternRange& r
 // KEYS pattern
 Status keys(Context& cx) {
     const Bytes pattern = cx.args.next<Bytes>();
+    KEEL_TRY(const SelectedKeys selected, select_keys(cx));
+    if (selected != nullptr) {
+        return cx.slicer->reply(cx, ReplyKind::array, nullptr, [&](SlicedOutput& out) {
+            return selected_keys_in_steps(cx.db(), pattern, cx.now(), selected, out);
+        });
+    }
     if (glob_is_literal(pattern)) {
         const bool there = cx.db().peek(Key{pattern}) != nullptr && !cx.db().is_hidden(pattern);
         cx.reply().array(there ? 1 : 0);
@@ -261,6 +283,20 @@ Status randomkey(Context& cx) {
     return {};
 }
 
+Steps choose_shard_key(Coordinator& coordinator, Random& random) {
+    ShardReplies replies;
+    KEEL_AWAIT(coordinator.ask({.recipients = Recipients::primaries}, replies));
+    if (const Status all = require_success(replies); !all) co_await coordinator.fail(all.error());
+    std::erase_if(replies, [](const ShardReply& one) { return ReplyCursor{one.bytes}.accept_null(); });
+    if (replies.empty()) co_return coordinator.reply().null();
+    KEEL_AWAIT(coordinator.forward(replies[random.below(replies.size())].bytes));
+}
+
+Status randomkey_of_cluster(Context& cx) {
+    return cx.shards->coordinate(
+        cx, [&random = cx.random](Coordinator& coordinator) { return choose_shard_key(coordinator, random); });
+}
+
 constexpr Bytes kScanTips[] = {"nondeterministic_output", "request_policy:special", "response_policy:special"};
 constexpr Bytes kKeysTips[] = {"request_policy:all_shards", "nondeterministic_output_order"};
 constexpr Bytes kRandomTips[] = {"request_policy:all_shards", "response_policy:special", "nondeterministic_output"};
@@ -283,6 +319,7 @@ constexpr CommandSpec kScanRows[] = {
      .arity = exactly(2),
      .flags = Flag::readonly,
      .categories = Category::keyspace | Category::dangerous,
+     .fan_out = coordinated<concatenate_shard_keys>,
      .since = "1.0.0",
      .complexity =
          "O(N) where N is the number of keys in the database; O(1) for a pattern that can match one key only. "
@@ -295,6 +332,7 @@ constexpr CommandSpec kScanRows[] = {
      .arity = exactly(1),
      .flags = Flag::readonly,
      .categories = Category::keyspace,
+     .fan_out = randomkey_of_cluster,
      .since = "1.0.0",
      .complexity = "O(1)",
      .summary = "Returns a random key of the selected database.",

@@ -147,6 +147,19 @@ KeyTable::Figures KeyTable::figures() const {
 
 // ---- Slots ----
 
+bool KeyTable::has_keys_in(unsigned first, unsigned last) const {
+    for (unsigned slot = first; filled_ != nullptr && slot <= last;) {
+        std::uint64_t& word = (*filled_)[slot / 64];
+        if (word >> slot % 64 == 0) {
+            slot += 64 - slot % 64;
+            continue;
+        }
+        if (slot_size(static_cast<std::uint16_t>(slot)) != 0) return true;
+        word &= ~(std::uint64_t{1} << slot++ % 64);
+    }
+    return false;
+}
+
 std::size_t KeyTable::slot_size(std::uint16_t slot) const {
     if (const std::uint32_t number = own_ == nullptr ? 0 : own_->number_of(slot); number != 0)
         return own_->at(number).size();

@@ -143,6 +143,8 @@ class KeyTable {
 
     // O(1)
     [[nodiscard]] std::size_t slot_size(std::uint16_t slot) const;
+    // In the slots from `first` to `last`.
+    [[nodiscard]] bool has_keys_in(unsigned first, unsigned last) const;
     // As scan(), with the same cursors, for the keys of one slot. Begins at the slot's number, and has ended when 0 is
     // returned.
     template <typename F>

@@ -8,6 +8,7 @@
 
 #include "conf/settings/cluster.h"
 #include "datatypes/command/effects.h"
+#include "datatypes/command/fanout.h"
 #include "datatypes/command/help.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
@@ -106,6 +107,11 @@ Status ClusterCommands::links(Context& cx) {
     KEEL_TRY(ClusterNode* const cluster, node());
     reply_links(*cluster, cx.reply());
     return {};
+}
+
+Status ClusterCommands::fanout(Context& cx) {
+    KEEL_TRY(node());
+    return cx.shards->run_everywhere(cx);
 }
 
 Status ClusterCommands::myid(Context& cx) {
@@ -374,6 +380,15 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .complexity = "O(1)",
          .summary = "Starts a manual failover that promotes this replica.",
          .syntax = "[FORCE|TAKEOVER]"},
+        {.name = "fanout",
+         .run = method<&C::fanout>,
+         .arity = at_least(3),
+         .flags = Flag::noscript | Flag::no_multi | Flag::stale | Flag::skip_monitor,
+         .group = Group::cluster,
+         .since = "0.1.0",
+         .complexity = "That of the command on each shard, plus O(N) where N is the size of their replies",
+         .summary = "Runs a command on all shards or all nodes, and returns one merged reply.",
+         .syntax = "command [argument [argument ...]]"},
         {.name = "flushslot",
          .run = method<&C::flushslot>,
          .arity = at_least(3),

@@ -21,6 +21,7 @@ class ClusterCommands {
     Status readonly(Context& cx);
     Status readwrite(Context& cx);
     Status keyslot(Context& cx);
+    Status fanout(Context& cx);
     Status slots(Context& cx);
     Status shards(Context& cx);
     Status nodes(Context& cx);

@@ -100,6 +100,7 @@ Status ClusterNode::begin() {
     has_begun_ = true;
     rules_.begin();
     transfers_.begin();
+    departures_.observe(rules_.nodes(), deps_.clock.steady_us());
     return {};
 }
 
@@ -152,6 +153,7 @@ void ClusterNode::work() {
     if (!std::exchange(has_changed_, false)) [[likely]]
         return;
     router_.on_change();
+    departures_.observe(rules_.nodes(), deps_.clock.steady_us());
     if (const cluster::SlotSet& slots = rules_.nodes().leader().slots; slots != shard_slots_) {
         shard_slots_ = slots;
         slots_changed_us_ = deps_.clock.steady_us();

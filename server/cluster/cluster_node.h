@@ -16,6 +16,7 @@
 #include <memory>
 #include <string>
 
+#include "cluster/fanout/coverage.h"
 #include "cluster/this_node.h"
 #include "server/cluster/bus_links.h"
 #include "server/cluster/foreign_keys.h"
@@ -67,6 +68,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     [[nodiscard]] NodesConf& file() { return file_; }
     [[nodiscard]] SlotOrders& orders() { return orders_; }
     [[nodiscard]] SlotTransfers& transfers() { return transfers_; }
+    [[nodiscard]] cluster::Departures& departures() { return departures_; }
     [[nodiscard]] const ForeignKeys& foreign_keys() const { return foreign_; }
     [[nodiscard]] SlotUse& use() { return use_; }
     [[nodiscard]] const SlotUse& use() const { return use_; }
@@ -116,6 +118,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     SlotOrders orders_;
     SlotTransfers transfers_;
     SlotUse use_;
+    cluster::Departures departures_;
     enum class Origin : std::uint8_t { saved, no_file, empty_file } origin_ = Origin::saved;
     bool has_begun_ = false;
     cluster::SlotSet shard_slots_;

@@ -45,6 +45,9 @@ class SlotTransfers final : public cluster::MigrationHost {
     [[nodiscard]] MigrationChannels& channels() { return channels_; }
     [[nodiscard]] ShardSettings& shard_settings() { return shard_settings_; }
     [[nodiscard]] bool has_paused_slots() const { return has_paused_slots_; }
+    [[nodiscard]] SlotSet unavailable_slots() const {
+        return hidden_.with(migrations_.hidden()).with(migrations_.paused());
+    }
     // Of a running or recent export.
     [[nodiscard]] SlotSender::Progress progress(const std::string& name) const;
     // Of what waits to be sent. It does not count against maxmemory.

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/builtin_modules.h"
+#include "datatypes/command/fanout.h"
 #include "datatypes/command/context.h"
 #include "datatypes/command/help.h"
 #include "protocol/base/glob.h"
@@ -23,7 +24,8 @@ std::size_t callable_count(const Registry& registry) {
 // COMMAND
 Status command(Context& cx) {
     cx.reply().array(callable_count(cx.registry));
-    cx.registry.each_called([&](const Command& command, Bytes) { write_command_info(cx.reply(), command); });
+    cx.registry.each_called(
+        [&](const Command& command, Bytes) { write_command_info(cx.reply(), command, fans_out_queries(cx)); });
     return {};
 }
 
@@ -40,7 +42,7 @@ Status info(Context& cx) {
     cx.reply().array(names.size());
     for (const Bytes name : names) {
         if (const Command* found = cx.registry.find_full(name)) {
-            write_command_info(cx.reply(), *found);
+            write_command_info(cx.reply(), *found, fans_out_queries(cx));
         } else {
             cx.reply().null_array();
         }

@@ -125,7 +125,7 @@ void write_arguments(Reply& reply, const std::vector<Argument>& arguments) {
 
 }  // namespace
 
-void write_command_info(Reply& reply, const Command& command) {
+void write_command_info(Reply& reply, const Command& command, bool fans_out_queries) {
     reply.array(10);
     reply.bulk(command.name());
     reply.integer(command.spec().arity.value);
@@ -136,11 +136,14 @@ void write_command_info(Reply& reply, const Command& command) {
     const auto categories = category_names(command.categories());
     reply.set(categories.size());
     for (const Bytes name : categories) reply.simple('@' + std::string{name});
-    reply.set(command.spec().tips.size());
-    for (const Bytes tip : command.spec().tips) reply.bulk(tip);
+    std::vector<Bytes> tips{command.spec().tips.begin(), command.spec().tips.end()};
+    if (fans_out_queries && command.is(Flag::may_fan_out))
+        std::erase_if(tips, [](Bytes tip) { return tip.find("_policy:") != Bytes::npos; });
+    reply.set(tips.size());
+    for (const Bytes tip : tips) reply.bulk(tip);
     write_key_specs(reply, command);
     reply.set(command.subcommands().size());
-    for (const auto& sub : command.subcommands()) write_command_info(reply, *sub);
+    for (const auto& sub : command.subcommands()) write_command_info(reply, *sub, fans_out_queries);
 }
 
 void write_command_docs(Reply& reply, const Command& command) {

@@ -10,7 +10,7 @@
 namespace keel {
 
 // Name, arity, flags, first key, last key, step, ACL categories, tips, key specs, subcommands.
-void write_command_info(Reply& reply, const Command& command);
+void write_command_info(Reply& reply, const Command& command, bool fans_out_queries = false);
 
 // Summary, since, group, complexity, then what applies: doc_flags, deprecated_since, replaced_by, arguments,
 // subcommands.

@@ -29,6 +29,7 @@
 #include "server/commands/snapshot_commands.h"
 #include "server/commands/transaction_commands.h"
 #include "server/commands/verify_commands.h"
+#include "server/fanout/shard_link_commands.h"
 #include "server/request/consistency_prefix.h"
 #include "server/sentinel/sentinel_commands.h"
 #include "server/server.h"
@@ -80,6 +81,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<StoreCommands>(server, server.stores);
     add<ClusterCommands>(server, server.cluster_deps);
     add<ClusterScan>(server, server.cluster_deps);
+    add<ShardLinkCommands>(server, server.fanout);
     add<ConsistencyCommands>(server);
     add<DiscoveryCommands>(server);
     server.dispatcher.set_prefix_command(server.registry.find(kConsistencyCommand));

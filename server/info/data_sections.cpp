@@ -8,6 +8,7 @@
 #include "conf/settings/replication.h"
 #include "replication/node.h"
 #include "replication/verify/coordinator.h"
+#include "server/fanout/fanout_service.h"
 #include "server/info/info.h"
 #include "server/info/sections.h"
 #include "server/replication/primary_connection.h"
@@ -277,6 +278,7 @@ void replication(const Server& server, MetricSink& out) {
 
 void cluster(const Server& server, MetricSink& out) {
     out.field("cluster_enabled", server.settings.cluster.enabled ? 1 : 0);
+    if (server.fanout) server.fanout->report(out);
 }
 
 }  // namespace keel::info

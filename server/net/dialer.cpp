@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/net/dialer.h"
 
+#include <sys/socket.h>
 #include <unistd.h>
 #include <boost/asio/ip/address.hpp>
 
+#include <array>
+#include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include "conf/settings/network.h"
@@ -42,6 +46,19 @@ std::unique_ptr<OutgoingLink> Dialer::connect(const LinkTarget& target, LinkPurp
         link->fail("TLS is required but unavailable: check the tls-* settings and their files");
     else
         link->connect(target.host, target.port, network_.bind_source_address);
+    return link;
+}
+
+std::unique_ptr<OutgoingLink> Dialer::connect_to_self(const std::function<void(int socket)>& accept,
+                                                      std::function<void()> on_event) {
+    auto link = std::make_unique<OutgoingLink>(poller_, std::move(on_event), OutgoingLink::kMostReceived, nullptr, 0);
+    std::array<int, 2> ends{};
+    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0) {
+        link->fail(std::system_category().message(errno));
+        return link;
+    }
+    accept(ends[0]);
+    link->adopt(ends[1]);
     return link;
 }
 

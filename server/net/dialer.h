@@ -51,6 +51,9 @@ class Dialer {
     [[nodiscard]] std::unique_ptr<OutgoingLink> connect(const LinkTarget& target, LinkPurpose purpose,
                                                         std::function<void()> on_event,
                                                         std::size_t max_received = OutgoingLink::kMostReceived);
+    // A socket pair. `accept` takes ownership of its other end.
+    [[nodiscard]] std::unique_ptr<OutgoingLink> connect_to_self(const std::function<void(int socket)>& accept,
+                                                                std::function<void()> on_event);
     // Takes ownership of a socket accepted on the bus port. Closes it and returns null if TLS is required but unavailable.
     [[nodiscard]] std::unique_ptr<OutgoingLink> adopt_bus_socket(int socket, std::function<void()> on_event,
                                                                  std::size_t max_received);

@@ -71,6 +71,7 @@ Status ConsistencyGate::check_configuration(ConsistencyLevel level) const {
 Status ConsistencyGate::check_prefix(const ConsistencyPrefix& prefix, const Call& call) {
     const Command* const command = call.command;
     if (command == nullptr || has_level(*command)) return {};
+    if (command->name() == "cluster|fanout") return {};  // it passes the prefix on to the shards
     if (command->spec().name == kConsistencyCommand) return Error{"ERR CONSISTENCY cannot be a prefix of CONSISTENCY"};
     if (!is_named(*command, "multi"))
         return Error{

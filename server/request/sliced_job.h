@@ -48,7 +48,7 @@ class SlicedReplies::Job final : public ValuePin {
     }
     // For an interleaved command: one step, and more until it waits or has run for `total_us` since it began.
     bool run_steps(std::uint64_t total_us = 0) {
-        output_.is_waiting = false;
+        output_.is_waiting = output_.is_sleeping = false;
         return run_measured([&] {
             while (step()) {
                 if (output_.is_waiting || CycleClock::ns(ticks) >= total_us * 1000) return true;
@@ -57,6 +57,7 @@ class SlicedReplies::Job final : public ValuePin {
         });
     }
     [[nodiscard]] bool is_waiting() const { return output_.is_waiting; }
+    [[nodiscard]] bool is_sleeping() const { return output_.is_sleeping; }
     bool step() {
         const std::uint64_t started = CycleClock::ticks();
         const bool has_more = output_.worker_steps.step() || steps_.step();
@@ -103,7 +104,7 @@ class SlicedReplies::Job final : public ValuePin {
     // For client-output-buffer-limit and maxmemory-clients.
     void charge_client() {
         session.held_bytes = elements.memory_bytes();
-        session.waiting_bytes = held_bytes_ - std::min(held_bytes_, session.held_bytes);
+        session.waiting_bytes = held_bytes_ - std::min(held_bytes_, session.held_bytes) + output_.received_bytes;
     }
 
     // The first byte of the reply, which does not depend on its length. The type of a whole reply is not known yet:

@@ -108,7 +108,15 @@ void SlicedReplies::enqueue(Lane& lane, const std::shared_ptr<Job>& job) {
     lane.turns.enqueue(job->session.id, [this, &lane, job] { start(lane, job); });
 }
 
+void SlicedReplies::wake(std::uint64_t session_id) {
+    const auto taken = sleeping_.extract(session_id);
+    if (taken.empty()) return;
+    interleaved_.push_back(std::move(taken.mapped()));
+    has_work_ = true;
+}
+
 void SlicedReplies::cancel(std::uint64_t session_id) {
+    wake(session_id);
     const auto is_cancelled = [session_id](const auto& job) { return job != nullptr && job->session.id == session_id; };
     for (Lane& lane : lanes_) {
         server_.stats.sliced_commands_cancelled += lane.turns.cancel(session_id);
@@ -234,6 +242,10 @@ void SlicedReplies::continue_detached() {
 }
 
 void SlicedReplies::enqueue_interleaved(std::unique_ptr<Job> job) {
+    if (const std::uint64_t id = job->session.id; job->is_sleeping()) {
+        sleeping_.emplace(id, std::move(job));
+        return;
+    }
     if (!job->is_waiting()) return interleaved_.push_back(std::move(job));
     if (waiting_.empty()) poll_us_ = server_.clock.steady_us() + kWaitingPollUs;
     waiting_.push_back(std::move(job));

@@ -12,7 +12,7 @@
 // take their turns in the second.
 //
 // Interleaved commands (search queries) need no lane. They take turns in one slice per event-loop iteration. One that waits
-// gets a step about every millisecond.
+// gets a step about every millisecond, and one that sleeps gets none until wake().
 //
 // Invariants:
 //   1. A lane runs one command at a time, and at most `search-workers` are detached. That bounds the memory of unfinished
@@ -20,7 +20,7 @@
 //   2. If a writer has waited for a command, nothing is pinned here until that writer has had its turn. So readers starve
 //      neither a writer of several keys nor the replication stream.
 //   3. A command that was cancelled holds no pin and no scan.
-//   4. Each suspended client has a job here: running, detached, queued, postponed, interleaved or waiting.
+//   4. Each suspended client has a job here: running, detached, queued, postponed, interleaved, waiting or sleeping.
 //   5. The scratch space and unfinished reply of a command count for the limits of its client, but not for maxmemory.
 #pragma once
 
@@ -28,6 +28,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <unordered_map>
 #include <vector>
 
 #include "datatypes/command/slicer.h"
@@ -64,6 +65,7 @@ class SlicedReplies final : public Slicer {
 
     // What interleaved commands wait for may have happened.
     void wake_waiting() { poll_us_ = 0; }
+    void wake(std::uint64_t session_id);
     [[nodiscard]] std::size_t interleaved_count() const { return interleaved_.size() + waiting_.size(); }
 
     // For Precomputations. The lane gives turns from now until it is free.
@@ -110,7 +112,8 @@ class SlicedReplies final : public Slicer {
     std::vector<std::unique_ptr<Job>> detached_;
     Jobs interleaved_;
     Jobs waiting_;
-    std::int64_t poll_us_ = 0;  // when the waiting jobs get another step
+    std::unordered_map<std::uint64_t, std::unique_ptr<Job>> sleeping_;  // by session id
+    std::int64_t poll_us_ = 0;                                          // when the waiting jobs get another step
     std::size_t next_lane_ = 0;
     std::int64_t requeue_us_ = kNeverUs;  // when the postponed jobs get another turn
     const Job* retried_ = nullptr;        // its turn has come

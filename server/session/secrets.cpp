@@ -56,6 +56,7 @@ std::vector<Bytes> without_secrets(const Call& call) {
     if (name == "sentinel|set") hide_behind(words, "auth-pass");
     if (name == "sentinel|config") hide_behind(words, "sentinel-pass");
     if (name == "migrate") hide_migration_login(words);
+    if (name == "cluster|fanout") hide_from(words, 3);  // each node logs the command itself
     if (name == "acl|setuser" || name == "acl|getuser" || name == "acl|deluser") hide_from(words, 2);
     return words;
 }

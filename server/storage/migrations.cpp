@@ -218,6 +218,7 @@ void Migrations::Job::remove(std::size_t key) {
     const Key found{deps_.effects.keep(name(key))};
     db().erase(found, db().peek(found), true);
     has_removed_ = true;
+    home_.on_key_moved(found.text);
     deps_.effects.changed(request_().from_db, found.text, events::kDel);
     deps_.effects.replicate_as(request_().from_db, {"DEL", found.text});
     if (!inside_) deps_.executor.drain_effects();

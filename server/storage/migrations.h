@@ -23,6 +23,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -75,6 +76,9 @@ class Migrations {
 
     // For INFO: connections, in use or kept.
     [[nodiscard]] std::size_t link_count() const { return jobs_.size() + kept_.size(); }
+
+    // For each key that a migration has removed here.
+    std::function<void(Bytes key)> on_key_moved = [](Bytes) {};
 
   private:
     class Job;

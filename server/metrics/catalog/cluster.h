@@ -30,6 +30,14 @@ inline constexpr Metric kSentinel[] = {
 inline constexpr Metric kCluster[] = {
     describe("1 in cluster mode. The state of the cluster is in [CLUSTER INFO](#cluster-info)"),
     gauge("cluster_enabled", "redis_cluster_enabled"),
+    describe("Requests that this node has sent to all shards; their retries; those that failed. A ranked search query "
+             "sends several"),
+    counter("cluster_fanout_requests", "keel_cluster_fanout_requests_total"),
+    counter("cluster_fanout_retries", "keel_cluster_fanout_retries_total"),
+    counter("cluster_fanout_failures", "keel_cluster_fanout_failures_total"),
+    describe("Those that wait for a shard; the connections for them"),
+    gauge("cluster_fanout_waiting", "keel_cluster_fanout_waiting"),
+    gauge("cluster_fanout_links", "keel_cluster_fanout_links"),
 };
 
 inline constexpr Metric kClusterInfo[] = {

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/fanout/client_query.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "conf/settings/cluster.h"
+#include "datatypes/command/slicer.h"
+#include "protocol/base/number.h"
+#include "server/fanout/fanout_service.h"
+#include "server/session/session.h"
+
+namespace keel {
+
+namespace {
+
+// Without a level of the client's own, each shard applies that of the user and of its namespaces. This node's is the minimum.
+std::vector<std::string> consistency_prefix_of(const Context& cx) {
+    if (!cx.command->is(Flag::readonly | Flag::write)) return {};
+    const Session& session = session_of(cx);
+    const ConsistencyState& state = session.consistency;
+    ConsistencyPrefix prefix = state.prefix != nullptr ? *state.prefix : ConsistencyPrefix{};
+    if (!prefix.level) prefix.level = state.level;
+    if (session.holds_reply) prefix.level = state.request_level;
+    if (prefix.timeout_ms == 0) prefix.timeout_ms = state.timeout_ms;
+
+    std::vector<std::string> words{"CONSISTENCY"};
+    if (prefix.level) words.emplace_back(level_name(*prefix.level));
+    if (prefix.token) words.insert(words.end(), {"AFTER", std::string{*prefix.token}});
+    if (prefix.max_age_ms) words.insert(words.end(), {"MAXAGE", integer_text(*prefix.max_age_ms)});
+    if (prefix.timeout_ms != 0) words.insert(words.end(), {"TIMEOUT", integer_text(prefix.timeout_ms)});
+    if (words.size() == 1) words.clear();
+    return words;
+}
+
+Requester requester_of(const Context& cx, FanoutLimit limit) {
+    const std::int64_t timeout_ms = limit.timeout_ms > 0 ? limit.timeout_ms : cx.settings.cluster.fanout_timeout_ms;
+    return {.user = std::string{session_of(cx).user_name()},
+            .db = cx.db().index(),
+            .protocol = cx.reply().protocol(),
+            .consistency = consistency_prefix_of(cx),
+            .deadline_us = time_after_us(cx.clock.steady_us(), timeout_ms),
+            .timeout_error = limit.error,
+            .budget = RequestBudget::at_ceiling(cx)};
+}
+
+class ClientQuery final : public Coordinator {
+  public:
+    ClientQuery(FanoutService& service, const Context& cx, FanoutLimit limit, SlicedOutput& out)
+        : service_(service),
+          out_(out),
+          requester_(requester_of(cx, limit)),
+          words_(cx.args.words().begin(), cx.args.words().end()),
+          session_id_(session_of(cx).id) {}
+
+    Steps ask(FanoutRequest request, ShardReplies& replies) override {
+        if (request.words.empty()) request.words = words_;
+        const std::shared_ptr<Round> round = service_.start(requester_, std::move(request), session_id_);
+        const std::size_t earlier_bytes = out_.received_bytes;
+        while (true) {
+            out_.received_bytes = earlier_bytes + round->reply_bytes();
+            if (round->state().has_ended()) break;
+            out_.is_waiting = out_.is_sleeping = true;
+            co_await kEndOfStep;
+        }
+        Result<ShardReplies> result = round->result();
+        if (!result) co_await fail(result.error());
+        replies = std::move(*result);
+    }
+
+    std::suspend_always fail(Error error) override {
+        if (status_) status_ = std::move(error);
+        return {};
+    }
+
+    Reply& reply() override { return out_.reply; }
+
+    static Steps run(std::unique_ptr<ClientQuery> query, Shards::Body body) {
+        for (Steps steps = body(*query); steps.step() && query->may_continue();) co_await kEndOfStep;
+        if (query->may_continue()) co_return;
+        query->reply().output().clear();
+        query->reply().error(query->status_.error());
+    }
+
+  private:
+    bool may_continue() {
+        if (status_ && requester_.budget) status_ = requester_.budget->check_reply(reply().output().memory_bytes());
+        return status_.has_value();
+    }
+
+    FanoutService& service_;
+    SlicedOutput& out_;
+    const Requester requester_;
+    const std::vector<std::string> words_;
+    const std::uint64_t session_id_;
+    Status status_;
+};
+
+}  // namespace
+
+Status run_client_query(FanoutService& service, Context& cx, FanoutLimit limit, Shards::Body body) {
+    if (!may_slice(cx) || service.request_of(cx) != nullptr) {
+        return Error{fmt::format("ERR '{}' needs all shards of the cluster, so it cannot run inside MULTI or a script",
+                                 cx.command->name())};
+    }
+    return cx.slicer->interleave(cx, [&](SlicedOutput& out) {
+        auto query = std::make_unique<ClientQuery>(service, cx, limit, out);
+        session_of(cx).holds_reply = false;  // each shard holds its own reply
+        return ClientQuery::run(std::move(query), std::move(body));
+    });
+}
+
+}  // namespace keel

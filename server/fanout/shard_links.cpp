@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/fanout/shard_links.h"
+
+#include <fmt/core.h>
+#include <sys/socket.h>
+
+#include <utility>
+
+#include "conf/settings/replication.h"
+#include "protocol/base/number.h"
+#include "protocol/resp/reply_cursor.h"
+#include "protocol/resp/request_writer.h"
+#include "server/cluster/cluster_node.h"
+#include "server/fanout/shard_sessions.h"
+#include "server/net/dialer.h"
+
+namespace keel {
+
+namespace {
+
+// TLS is used if either kind of traffic between nodes uses it.
+LinkPurpose shard_link_purpose(const Dialer& dialer) {
+    return dialer.uses_tls(LinkPurpose::migration) ? LinkPurpose::migration : LinkPurpose::replication;
+}
+
+// A client must not take NOAUTH or WRONGPASS for its own.
+std::string handshake_failure(Bytes error) {
+    if (error.starts_with("TRYAGAIN") || error.starts_with("ERR max number")) return fmt::format("IOERR {}", error);
+    if (error.starts_with("ERR unknown command"))
+        return "ERR The node lacks SHARDLINK. Commands over all shards need this release of keel on every primary";
+    return fmt::format(
+        "ERR A link between nodes was refused. Set masteruser and masterauth on every node, and give "
+        "that user the rule +shardlink. The reply was: {}",
+        error);
+}
+
+}  // namespace
+
+// The protocol of one connection.
+class ShardLinks::Link {
+  public:
+    Link(std::string node_id, std::unique_ptr<OutgoingLink> socket)
+        : node(std::move(node_id)), socket_(std::move(socket)) {}
+
+    void send_handshake(const Replication& settings) {
+        std::string request;
+        awaited_ = settings.primary_auth.empty() ? Awaited::open : Awaited::auth;
+        if (awaited_ == Awaited::auth) {
+            const Bytes user = settings.primary_user.empty() ? Bytes{"default"} : Bytes{settings.primary_user};
+            append_request(request, {"AUTH", user, settings.primary_auth});
+        }
+        append_request(request, {"SHARDLINK", "OPEN", kShardLinkVersion, node});
+        socket_->send(std::move(request));
+    }
+
+    void start(std::shared_ptr<ShardCall> next) {
+        call = std::move(next);
+        is_abandoned = false;
+        if (awaited_ == Awaited::nothing) send_call();
+    }
+
+    // An error: the link must be closed.
+    Status receive() {
+        while (!socket_->received().empty()) {
+            if (awaited_ == Awaited::nothing) return kInvalidShardReply;
+            const Bytes part = socket_->received().substr(0, framer_.feed(socket_->received()));
+            KEEL_TRY(store(part));
+            socket_->consume(part.size());
+            if (part.empty()) {
+                socket_->want_more();
+                break;
+            }
+            if (framer_.is_complete()) {
+                KEEL_TRY(handle_reply());
+            }
+        }
+        if (is_usable()) return {};
+        return Error{
+            fmt::format("IOERR {}: {}",
+                        awaited_ > Awaited::nothing ? "Connection lost after the command was sent" : "Cannot connect",
+                        socket_->error())};
+    }
+
+    [[nodiscard]] bool is_usable() const { return socket_->state() != OutgoingLink::State::ended; }
+
+    // A reset makes the other node cancel its command. After an orderly close it would finish it.
+    void reset_on_close() const {
+        const linger at_once{.l_onoff = 1, .l_linger = 0};
+        if (socket_->state() == OutgoingLink::State::open)
+            ::setsockopt(socket_->descriptor(), SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+    }
+
+    const std::string node;
+    std::shared_ptr<ShardCall> call;
+    std::int64_t idle_since_us = 0;
+    bool is_abandoned = false;  // cron() has seen that its call is cancelled
+
+  private:
+    enum class Awaited : std::uint8_t { auth, open, nothing, begin, reply, end };
+
+    void send_call() {
+        call->has_ended = !call->on_progress;
+        awaited_ = call->has_ended ? Awaited::nothing : Awaited::begin;
+        if (!call->has_ended) socket_->send(std::exchange(call->begin, {}) + *call->command);
+    }
+
+    Status store(Bytes part) {
+        constexpr std::size_t kMaxControlBytes = 4 * ShardSessions::kMaxMigratingBytes;
+        if (framer_.has_failed() || control_.size() + socket_->received().size() > kMaxControlBytes)
+            return kInvalidShardReply;
+        if (awaited_ != Awaited::reply)
+            control_.append(part);
+        else if (call->on_progress && !call->reply.append(part))
+            return Error{"OOM There is no memory for the reply of a shard"};
+        return {};
+    }
+
+    Status handle_reply() {
+        framer_ = {};
+        if (control_.starts_with('-')) {
+            const Bytes error = ReplyCursor{control_}.text();
+            return Error{awaited_ < Awaited::nothing ? handshake_failure(error) : std::string{error}};
+        }
+        switch (awaited_) {
+            case Awaited::auth: awaited_ = Awaited::open; break;
+            case Awaited::open: send_call(); break;
+            case Awaited::begin: awaited_ = Awaited::reply; break;
+            case Awaited::reply: awaited_ = Awaited::end; break;
+            default:
+                awaited_ = Awaited::nothing;
+                call->coverage.swap(control_);
+                call->has_ended = true;
+        }
+        control_.clear();
+        return {};
+    }
+
+    const std::unique_ptr<OutgoingLink> socket_;
+    Awaited awaited_ = Awaited::nothing;
+    ReplyFramer framer_;
+    std::string control_;  // a reply other than that of the command
+};
+
+ShardLinks::ShardLinks(const FanoutDependencies& deps, ShardSessions& sessions) : deps_(deps), sessions_(sessions) {}
+
+ShardLinks::~ShardLinks() = default;
+
+void ShardLinks::send(const cluster::Node& to, std::shared_ptr<ShardCall> call) {
+    Pool& pool = pools_[to.id];
+    const std::uint16_t port = deps_.dialer.uses_tls(shard_link_purpose(deps_.dialer)) ? to.at.tls_port : to.at.port;
+    if (pool.host != to.target() || pool.port != port) {
+        while (!pool.idle.empty()) close(pool.idle.back());
+        pool.host = to.target();
+        pool.port = port;
+    }
+    pool.queued.push_back(std::move(call));
+    start_queued(to.id);
+}
+
+void ShardLinks::start_queued(const std::string& node) {
+    Pool& pool = pools_.at(node);
+    while (!pool.queued.empty() && (!pool.idle.empty() || pool.links < kMaxLinks)) {
+        std::shared_ptr<ShardCall> call = std::move(pool.queued.front());
+        pool.queued.pop_front();
+        if (!call->on_progress) continue;
+        while (!pool.idle.empty() && !links_.at(pool.idle.back())->is_usable()) close(pool.idle.back());
+        if (pool.idle.empty()) {
+            open(node, pool).start(std::move(call));
+        } else {
+            links_.at(pool.idle.back())->start(std::move(call));
+            pool.idle.pop_back();
+        }
+    }
+}
+
+ShardLinks::Link& ShardLinks::open(const std::string& node, Pool& pool) {
+    const LinkId id = ++last_id_;
+    const auto on_event = [this, id] {
+        if (ready_.empty() || ready_.back() != id) ready_.push_back(id);
+    };
+    const auto accept = [this](int socket) { sessions_.open_local(deps_.adopt_client(socket)); };
+    const bool is_local = node == deps_.cluster->rules().nodes().self().id;
+    auto socket = is_local ? deps_.dialer.connect_to_self(accept, on_event)
+                           : deps_.dialer.connect({pool.host, integer_text(pool.port)},
+                                                  shard_link_purpose(deps_.dialer), on_event);
+    ++pool.links;
+    Link& link = *(links_[id] = std::make_unique<Link>(node, std::move(socket)));
+    if (!is_local) link.send_handshake(deps_.settings.replication);
+    return link;
+}
+
+void ShardLinks::close(LinkId id) {
+    Pool& pool = pools_.at(links_.at(id)->node);
+    --pool.links;
+    std::erase(pool.idle, id);
+    links_.erase(id);
+}
+
+void ShardLinks::work() {
+    constexpr std::int64_t kSliceUs = 500;
+    const std::int64_t end_us = deps_.clock.steady_us() + kSliceUs;
+    do {
+        const LinkId id = ready_.front();
+        ready_.pop_front();
+        if (links_.contains(id)) receive(id);
+    } while (!ready_.empty() && deps_.clock.steady_us() < end_us);
+}
+
+void ShardLinks::receive(LinkId id) {
+    Link& link = *links_.at(id);
+    const std::shared_ptr<ShardCall> call = link.call;
+    if (const Status status = link.receive(); !status) {
+        if (call != nullptr && !std::exchange(call->has_ended, true)) call->failure = status.error().text();
+        const std::string node = link.node;
+        close(id);
+        start_queued(node);
+    } else if (call != nullptr && call->has_ended) {
+        link.call = nullptr;
+        link.idle_since_us = deps_.clock.steady_us();
+        const auto pool = pools_.find(link.node);
+        pool->second.idle.push_back(id);
+        start_queued(pool->first);
+    }
+    if (call == nullptr) return;
+    if (const std::function<void()> notify = call->on_progress) notify();  // a copy, as it may cancel the call
+}
+
+// A cancelled call gets one more period, in which most replies arrive. That saves a new connection.
+void ShardLinks::cron() {
+    constexpr std::int64_t kMaxIdleUs = 60'000'000;
+    const std::int64_t now_us = deps_.clock.steady_us();
+    std::vector<LinkId> unused;
+    for (const auto& [id, link] : links_) {
+        if (link->call == nullptr ? now_us - link->idle_since_us > kMaxIdleUs
+                                  : !link->call->on_progress && std::exchange(link->is_abandoned, true))
+            unused.push_back(id);
+    }
+    for (const LinkId id : unused) {
+        if (links_.at(id)->call != nullptr) links_.at(id)->reset_on_close();
+        close(id);
+    }
+    for (auto& [node, pool] : pools_) {
+        std::erase_if(pool.queued, [](const auto& call) { return !call->on_progress; });
+        start_queued(node);
+    }
+    std::erase_if(pools_, [](const auto& entry) { return entry.second.links == 0; });
+}
+
+}  // namespace keel
