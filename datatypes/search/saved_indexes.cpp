@@ -21,7 +21,6 @@ constexpr Bytes kSynonymCommand = "FT.SYNUPDATE";
 
 constexpr ErrorText kCorruptDefinition{"the definition is corrupt"};
 constexpr ErrorText kNewerDefinition{"the definition has the format of a newer release"};
-constexpr ErrorText kDefinitionInCluster{"cluster mode does not support search"};
 
 // ---- Encoding
 
@@ -180,7 +179,7 @@ Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes)> emit) {
     return graphs.empty() ? Steps{} : emit_graphs(std::move(graphs), std::move(emit));
 }
 
-Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value, bool is_cluster) {
+Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value) {
     if (keyspace.search == nullptr) return {};
     Catalog& catalog = *keyspace.search;
     SavedIndex saved = SavedIndex::parse(value);
@@ -200,33 +199,13 @@ Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value, bool is_clu
         return {};
     }
     if (index != nullptr) catalog.drop(*index);
-    const Status created = is_cluster ? Status{kDefinitionInCluster} : create_saved_index(catalog, db, saved);
+    const Status created = create_saved_index(catalog, db, saved);
     if (created) return {};
     const std::string reason{created.error().text()};
     log_warning("The search index {} of database {} cannot be used: {}. Its definition is kept until FT.DROPINDEX",
                 user_data(keel::quoted(saved.name)), saved.db, user_data(reason));
     catalog.unsupported().add(db, saved.name, {saved.version, std::string{saved.body}, reason});
     return {};
-}
-
-void activate_definitions(Catalog& catalog, const Database& db, Bytes name) {
-    std::string alias_command;
-    append_text(alias_command, kAliasCommand);
-    append_text(alias_command, name);
-    std::vector<std::string> values;
-    for (const auto& [id, kept] : catalog.unsupported().all()) {
-        if (id.first == &db && (id.second == name || kept.body.find(alias_command) != std::string::npos))
-            values.push_back(make_envelope(kept.version, db, id.second) + kept.body);
-    }
-    for (const Bytes value : values) {
-        const SavedIndex saved = SavedIndex::parse(value);
-        if (create_saved_index(catalog, db, saved)) catalog.unsupported().remove(db, saved.name);
-    }
-}
-
-void deactivate_indexes(Keyspace& keyspace) {
-    for (const std::string& value : encode_indexes(*keyspace.search))
-        KEEL_CHECK(load_index_field(keyspace, kIndexField, value, /*is_cluster=*/true).has_value());
 }
 
 }  // namespace keel::search

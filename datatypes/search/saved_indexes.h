@@ -56,11 +56,6 @@ struct SavedIndex {
 Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes value)> emit);
 
 // Requires is_index_field(). A definition replaces the index of its name. Fails only if the database does not exist.
-Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value, bool is_cluster);
-
-// For cluster mode, around a replayed command. The first makes indexes of the kept definitions that have this name or alias.
-// The second turns all indexes into kept definitions.
-void activate_definitions(Catalog& catalog, const Database& db, Bytes name);
-void deactivate_indexes(Keyspace& keyspace);
+Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value);
 
 }  // namespace keel::search

@@ -157,7 +157,7 @@ Status SnapshotLoader::read_aux() {
     }
     if (search::is_index_field(name)) {
         if (options_.witness == nullptr)
-            return search::load_index_field(keyspace_, name, value, settings_.cluster_enabled);
+            return search::load_index_field(keyspace_, name, value);
         options_.witness->on_index_field(name, value);
         return {};
     }

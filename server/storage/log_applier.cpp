@@ -56,7 +56,7 @@ Status replay_index_field(const ReplayDependencies& deps, const Call& call) {
     const Bytes text = call.words.back();
     const Bytes name = text.substr(0, text.find(' '));
     if (!search::is_index_field(name) || name == text || !is_named(call, "ping")) return {};
-    return search::load_index_field(deps.keyspace, name, text.substr(name.size() + 1), deps.settings.cluster_enabled);
+    return search::load_index_field(deps.keyspace, name, text.substr(name.size() + 1));
 }
 
 // CLUSTER FAILOVER FORCE REPLICAID node-id, which a primary sends to all its replicas at SHUTDOWN FAILOVER.

@@ -2,6 +2,7 @@
 //
 // FT.DROPINDEX. As in Redis, the documents of a TEMPORARY index are deleted even without DD.
 #include "datatypes/search/commands/common.h"
+#include "datatypes/search/commands/definition_change.h"
 #include "datatypes/search/indexed_keys.h"
 
 namespace keel::search {
@@ -41,7 +42,7 @@ Status ft_dropindex(Context& cx) {
 
 constexpr CommandSpec kDropSpecs[] = {
     {.name = "ft.dropindex",
-     .run = ft_dropindex,
+     .run = change_definition<ft_dropindex>,
      .arity = at_least(2),
      .flags = Flag::write | Flag::touches_arbitrary_keys | Flag::uses_index,
      .categories = Category::search | Category::dangerous,

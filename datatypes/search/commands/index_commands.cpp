@@ -5,6 +5,7 @@
 // A writable replica can have definitions of its own. Those of its primary replace them.
 #include "conf/settings/cluster.h"
 #include "datatypes/search/commands/common.h"
+#include "datatypes/search/commands/definition_change.h"
 #include "datatypes/search/replies/info_reply.h"
 #include "datatypes/search/saved_indexes.h"
 
@@ -13,7 +14,6 @@ namespace keel::search {
 namespace {
 
 constexpr ErrorText kIndexExists{"Index already exists"};
-constexpr ErrorText kNoSearchInCluster{"ERR FT.CREATE is not supported in cluster mode"};
 constexpr ErrorText kTemporarySkipsScan{
     "ERR TEMPORARY cannot be used with SKIPINITIALSCAN: after a restart, the index would delete the skipped keys"};
 constexpr ErrorText kMayNotDrop{"NOPERM TEMPORARY needs the permissions of FT.DROPINDEX DD"};
@@ -46,7 +46,6 @@ Status require_drop_access(const Context& cx, const Definition& definition) {
 }
 
 Status ft_create(Context& cx) {
-    if (cx.settings.cluster.enabled && !cx.args.logged()) return kNoSearchInCluster;
     KEEL_TRY(Catalog* const catalog, catalog_of(cx));
     KEEL_TRY(DefinitionRequest request, parse_create(cx.args.rest()));
     KEEL_TRY(require_access(cx, request.definition));
@@ -131,19 +130,6 @@ Status ft_syndump(Context& cx) {
         for (const std::string& group : groups) cx.reply().bulk(group);
     }
     return {};
-}
-
-// A cluster node can load the AOF of a standalone server. It keeps the definitions, but has no indexes.
-template <Status (*handler)(Context&)>
-Status change_definition(Context& cx) {
-    if (!cx.settings.cluster.enabled || !cx.args.logged()) return handler(cx);
-    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
-    const std::span<const Bytes> arguments = cx.args.words().subspan(1);
-    for (const Bytes name : arguments.first(std::min<std::size_t>(arguments.size(), 2)))
-        activate_definitions(*catalog, cx.db(), name);
-    Status status = handler(cx);
-    deactivate_indexes(cx.keyspace);
-    return status;
 }
 
 constexpr Bytes kScanComplexity = "O(1), then O(N) in the background, where N is the number of keys";
