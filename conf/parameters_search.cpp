@@ -29,6 +29,9 @@ void add_search_rows(Rows& rows) {
                           "far, which a RESP2 client cannot distinguish from complete ones."));
     rows.push_back(integer("search-default-dialect", search_field<&SearchSettings::default_dialect>, {1, 4}, {},
                            "The syntax of a search query that has no DIALECT argument."));
+    rows.push_back(yes_no("search-save-for-redis", search_field<&SearchSettings::saves_for_redis>, {},
+                          "Also write index definitions and dictionaries to snapshots in the format of Redis. A Redis "
+                          "or Valkey server without Redis' search module cannot load such a snapshot."));
     rows.push_back(yes_no("vset-force-single-threaded-execution",
                           search_field<&SearchSettings::vector_sets_avoid_workers>, {},
                           "Run every VSIM on the main thread, as with its NOTHREAD option."));

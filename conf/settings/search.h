@@ -15,6 +15,7 @@ struct SearchSettings {
     std::int32_t timeout_ms = 0;          // of a query without TIMEOUT; 0: only the time limit
     TimeoutPolicy on_timeout = TimeoutPolicy::fail;
     std::int32_t default_dialect = 1;
+    bool saves_for_redis = false;
     bool vector_sets_avoid_workers = false;
 };
 
