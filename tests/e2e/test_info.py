@@ -189,7 +189,7 @@ def test_ops_per_second_are_seen(server, c):
 def test_keels_own_fields(c):
     info = info_of(c)
     assert info["server_name"] == "keel" and info["keel_version"][0].isdigit()
-    assert info["redis_version"] == "8.0.0"
+    assert info["redis_version"] == "8.8.0"
 
 
 @keel_only
