@@ -14,6 +14,7 @@
 
 #include "datatypes/search/index/cursors.h"
 #include "datatypes/search/index/index.h"
+#include "datatypes/search/index/spelling_dictionaries.h"
 #include "datatypes/search/index/unsupported_indexes.h"
 
 namespace keel::search {
@@ -52,7 +53,9 @@ class Catalog final : private KeyObserver {
     [[nodiscard]] const Indexes& aliases(const Database& db) const;
     // Of all databases.
     [[nodiscard]] std::vector<std::shared_ptr<Index>> all() const;
-    [[nodiscard]] bool is_empty() const { return groups_.empty() && unsupported_.all().empty(); }
+    [[nodiscard]] bool is_empty() const {
+        return groups_.empty() && unsupported_.all().empty() && dictionaries.all().empty();
+    }
     [[nodiscard]] UnsupportedIndexes& unsupported() { return unsupported_; }
     [[nodiscard]] const UnsupportedIndexes& unsupported() const { return unsupported_; }
     [[nodiscard]] Totals totals() const;
@@ -78,6 +81,7 @@ class Catalog final : private KeyObserver {
     std::function<MemoryState()> memory_state = [] { return MemoryState::available; };
     Counters counters;
     Cursors cursors;
+    SpellingDictionaries dictionaries;
 
   private:
     struct DatabaseIndexes {

@@ -19,11 +19,14 @@
 
 namespace keel::search {
 
+class ShapeIndex;
+
 // At most one pointer is set.
 struct FieldIndex {
     std::unique_ptr<NumberIndex> numbers;
     std::unique_ptr<TagIndex> tags;
     std::unique_ptr<VectorIndex> vectors;
+    std::shared_ptr<ShapeIndex> shapes;
     DocSet present;  // only with INDEXMISSING
 };
 
@@ -48,6 +51,8 @@ class Contents {
     void prefetch(DocId doc) const;
     // apply() must follow for a new key.
     DocId add_key(Bytes key) { return keys_.find_or_add(key); }
+    // Completes a live record. Only a shape that has changed is parsed and validated.
+    Status parse_shapes(Bytes key, Record& record) const;
     // Marks the changed fields. Returns the work, as bytes of text that take as long. `doc` is kNoDoc for a new key.
     std::size_t compare(DocId doc, Record& record) const;
     Steps apply(DocId doc, const Record& record);

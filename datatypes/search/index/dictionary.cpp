@@ -28,6 +28,15 @@ Steps Dictionary::expand(const Pattern& pattern, absl::FunctionRef<void(const Te
     }
 }
 
+Steps Dictionary::list(std::vector<TermId>& ids) const {
+    StepMeter meter;
+    ids.reserve(ordered_.size());
+    for (const Ordered one : ordered_) {
+        ids.push_back(one.id);
+        if (meter.add(0)) co_await kEndOfStep;
+    }
+}
+
 std::size_t Dictionary::memory() const {
     return names_.memory() + terms_.memory() + ordered_.size() * sizeof(Ordered) * 4 / 3 + posting_bytes_;
 }

@@ -38,6 +38,8 @@ class Dictionary {
     [[nodiscard]] const Term* find(Bytes name) const;
     // Visits all terms with postings that match.
     Steps expand(const Pattern& pattern, absl::FunctionRef<void(const Term&)> visit) const;
+    // The ids of the terms with postings, in the order of their names.
+    Steps list(std::vector<TermId>& ids) const;
     // The pairs of a term and a document.
     [[nodiscard]] std::size_t records() const { return records_; }
     [[nodiscard]] std::size_t memory() const;

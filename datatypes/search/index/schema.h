@@ -14,10 +14,13 @@
 
 namespace keel::search {
 
+struct Shape;
+
 // It may point into the document and into itself.
 struct FieldValues {
-    absl::InlinedVector<Bytes, 1> texts;     // TEXT, TAG, and the VECTOR of a hash
+    absl::InlinedVector<Bytes, 1> texts;     // TEXT, TAG, GEOSHAPE, and the VECTOR of a hash
     absl::InlinedVector<double, 1> numbers;  // NUMERIC, the geohashes of GEO, and the elements of JSON vectors
+    std::shared_ptr<const Shape> shape;      // set by Contents::parse_shapes()
     std::string storage;
     bool is_present = false;
     bool has_changed = false;  // set by Contents::compare()

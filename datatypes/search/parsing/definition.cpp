@@ -45,6 +45,7 @@ void add_field(ArgumentList& out, const Field& field) {
     // Without AS, an identifier such as "weight" would be read as an option of the previous field.
     out.insert(out.end(), {field.identifier, "AS", field.name, std::string{name_of(field.type)}});
     if (field.type == FieldType::vector) add_list(out, name_of(field.vector.algorithm), vector_arguments(field.vector));
+    add_flag(out, field.is_spherical ? "SPHERICAL" : "FLAT", field.type == FieldType::geoshape);
     if (field.weight != 1) add_option(out, "WEIGHT", double_text(field.weight));
     if (field.separator) add_option(out, "SEPARATOR", {&*field.separator, 1});
     add_flag(out, "NOSTEM", !field.is_stemmed);
@@ -60,7 +61,7 @@ void add_field(ArgumentList& out, const Field& field) {
 }  // namespace
 
 Bytes name_of(FieldType type) {
-    static constexpr Bytes kNames[] = {"TEXT", "NUMERIC", "GEO", "TAG", "VECTOR"};
+    static constexpr Bytes kNames[] = {"TEXT", "NUMERIC", "GEO", "TAG", "VECTOR", "GEOSHAPE"};
     return kNames[static_cast<std::size_t>(type)];
 }
 

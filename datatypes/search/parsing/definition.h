@@ -25,7 +25,7 @@ inline constexpr std::size_t kMaxVectorDimension = 32768;
 // An index into Definition::fields.
 using FieldId = std::uint32_t;
 
-enum class FieldType : std::uint8_t { text, numeric, geo, tag, vector };
+enum class FieldType : std::uint8_t { text, numeric, geo, tag, vector, geoshape };
 enum class VectorAlgorithm : std::uint8_t { flat, hnsw, vamana };
 enum class ElementType : std::uint8_t { float32, float64, bfloat16, float16, int8, uint8 };
 enum class Metric : std::uint8_t { l2, inner_product, cosine };
@@ -65,6 +65,8 @@ struct Field {
 
     std::optional<char> separator{};  // TAG
     bool is_case_sensitive = false;
+
+    bool is_spherical = true;  // GEOSHAPE
 
     VectorOptions vector{};
 };

@@ -46,6 +46,8 @@ struct VectorClause {
     std::optional<double> epsilon{};
 };
 
+struct ShapeClause;  // geometry/shape.h
+
 struct QueryNode {
     enum class Kind : std::uint8_t {
         nothing,
@@ -60,6 +62,7 @@ struct QueryNode {
         circle,
         missing,
         vector_range,
+        shape,
     };
 
     Kind kind = Kind::nothing;
@@ -79,6 +82,7 @@ struct QueryNode {
     NumericRange range{};
     GeoCircle circle{};
     std::shared_ptr<const VectorClause> vector{};
+    std::shared_ptr<const ShapeClause> shape{};
 };
 
 struct Query {

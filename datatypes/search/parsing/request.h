@@ -63,6 +63,13 @@ struct Highlighting {
     std::string close = "</b>";
 };
 
+struct Summarizing {
+    std::vector<std::string> fields;  // empty: all
+    std::uint32_t fragments = 3;
+    std::uint32_t fragment_words = 20;
+    std::string separator = "... ";
+};
+
 struct SearchRequest {
     QueryOptions options;
     Query query;  // with FILTER and GEOFILTER
@@ -76,6 +83,7 @@ struct SearchRequest {
     bool has_sort_keys = false;
     std::optional<std::vector<ReturnedField>> returned;  // none: the whole document
     std::optional<Highlighting> highlighting;
+    std::optional<Summarizing> summarizing;
 };
 
 // The arguments of FT.SEARCH from the query on.

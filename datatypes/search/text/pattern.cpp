@@ -55,7 +55,7 @@ bool matches_wildcard(Bytes pattern, Bytes term) {
     return pattern.find_first_not_of('*') == Bytes::npos;
 }
 
-// Tries the three edits at the first difference. That is at most 27 linear passes, which mostly end at once.
+// Tries the three edits at the first difference. That is at most 81 linear passes, which mostly end at once.
 template <unsigned kEdits>
 bool is_within_edits(Bytes a, Bytes b) {
     if constexpr (kEdits == 0) {
@@ -82,7 +82,8 @@ bool matches_fuzzy(Bytes word, Bytes term, unsigned distance) {
         case 0: return word == term;
         case 1: return is_within_edits<1>(word, term);
         case 2: return is_within_edits<2>(word, term);
-        default: return is_within_edits<kMaxFuzzyDistance>(word, term);
+        case 3: return is_within_edits<3>(word, term);
+        default: return is_within_edits<kMaxSpellingDistance>(word, term);
     }
 }
 

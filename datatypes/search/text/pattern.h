@@ -11,6 +11,7 @@
 namespace keel::search {
 
 inline constexpr unsigned kMaxFuzzyDistance = 3;
+inline constexpr unsigned kMaxSpellingDistance = 4;
 
 // In a wildcard, `?` is one character, `*` any number of them, and a backslash escapes.
 struct Pattern {

@@ -47,6 +47,7 @@ std::string node_text(const QueryNode& node) {
         case Kind::tags: return field + "{" + patterns_text(node) + "}";
         case Kind::range: return field + "[" + double_text(node.range.min) + " " + double_text(node.range.max) + "]";
         case Kind::circle: return field + "[" + double_text(node.circle.radius_m) + "m]";
+        case Kind::shape: return field + "[shape]";
         case Kind::missing: return "missing(" + field + ")";
         case Kind::vector_range: return field + "[" + double_text(node.vector->radius) + " " + node.vector->alias + "]";
     }
