@@ -11,6 +11,7 @@ namespace keel::search {
 namespace {
 
 constexpr ErrorText kNoCatalog{"ERR Search is not available in this program"};
+constexpr ErrorText kIndexDiffers{"TRYAGAIN The index is missing or has another definition on a shard"};
 
 Execution::Limits limits_of(const Context& cx, std::optional<std::int64_t> timeout_ms) {
     const SearchSettings& settings = cx.settings.search;
@@ -19,6 +20,11 @@ Execution::Limits limits_of(const Context& cx, std::optional<std::int64_t> timeo
     };
     Execution::Limits limits{after(settings.time_limit_ms), after(timeout_ms.value_or(settings.timeout_ms)),
                              !may_slice(cx)};
+    if (const std::optional<QueryPayload> payload = query_payload(cx)) {
+        limits.fails_at_us = std::min(limits.fails_at_us, cx.clock.steady_us() + payload->fails_in_us);
+        limits.truncates_at_us = cx.clock.steady_us() + payload->truncates_in_us;
+        return limits;
+    }
     if (settings.on_timeout == TimeoutPolicy::fail)
         limits.fails_at_us = std::min(limits.fails_at_us, limits.truncates_at_us);
     return limits;
@@ -39,6 +45,37 @@ Steps run_in_slices(Execution execution, QueryAttempt attempt, SlicedOutput& out
     if (!execution.status()) out.reply.error(execution.status().error());
 }
 
+Steps attempt_on_shard(Execution& execution, ShardRequest& request, const QueryAttempt& attempt, Reply& reply) {
+    const Result<SelectedKeys> keys = request.select_keys();
+    if (!keys) co_await execution.fail(keys.error());
+    if (*keys != nullptr) KEEL_AWAIT(execution.reader().limit_to(**keys));
+    KEEL_AWAIT(attempt(execution, reply));
+}
+
+// A shard that truncates its result at the timeout still needs time to send it.
+FanoutLimit wait_limit(const Execution::Limits& limits, std::int64_t now_us) {
+    constexpr std::int64_t kGraceUs = 250'000;
+    const std::int64_t end_us = std::min(limits.fails_at_us - kGraceUs, limits.truncates_at_us) + kGraceUs;
+    if (end_us == INT64_MAX) return {};
+    return {std::max<std::int64_t>(end_us - now_us, 0) / 1000 + 1, &kQueryTimeout};
+}
+
+Steps run_merge(ClusterQuery query, const QueryMerge& merge) {
+    Execution& execution = query.execution();
+    KEEL_AWAIT(execution.run([&](Execution&) { return merge(query); }));
+    if (!execution.status()) co_await query.coordinator().fail(execution.status().error());
+}
+
+Result<std::shared_ptr<Index>> index_of_payload(const Context& cx, Bytes encoded) {
+    KEEL_TRY(const QueryPayload payload, QueryPayload::decode(encoded));
+    std::shared_ptr<Index> index = cx.keyspace.search->find(cx.db(), payload.index);
+    if (index == nullptr) return kIndexDiffers;
+    KEEL_TRY(require_access(cx, index->definition()));
+    if (index->digest() != payload.digest) return kIndexDiffers;
+    index->last_used_ms = cx.now();
+    return index;
+}
+
 }  // namespace
 
 Result<Catalog*> catalog_of(const Context& cx) {
@@ -55,6 +92,9 @@ Status require_access(const Context& cx, const Definition& definition, Use use) 
 Result<std::shared_ptr<Index>> next_index(Context& cx) {
     KEEL_TRY(const Catalog* const catalog, catalog_of(cx));
     const auto name = cx.args.next<Bytes>();
+    if (const auto request = shard_request(cx);
+        request != nullptr && request->payload().starts_with(QueryPayload::kPrefix))
+        return index_of_payload(cx, request->payload());
     std::shared_ptr<Index> index = catalog->find(cx.db(), name);
     if (index == nullptr) {
         const UnsupportedIndexes::Kept* const kept = catalog->unsupported().find(cx.db(), name);
@@ -81,6 +121,11 @@ Status reply_changed(Context& cx) {
 
 Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
                  QueryAttempt attempt, std::shared_ptr<Reader> reader) {
+    if (const auto request = shard_request(cx); request != nullptr && reader == nullptr) {
+        attempt = [request, inner = std::move(attempt)](Execution& execution, Reply& reply) {
+            return attempt_on_shard(execution, *request, inner, reply);
+        };
+    }
     const Execution::Limits limits = limits_of(cx, timeout_ms);
     Execution execution{*cx.keyspace.search, std::move(index), cx.clock, limits, std::move(reader)};
     if (!limits.blocks) {
@@ -90,6 +135,30 @@ Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::i
     BoundedReply bounded{cx, RequestBudget::at_ceiling(cx)};
     run_attempts(execution, attempt, bounded.reply()).finish();
     return execution.status() ? bounded.send() : execution.status();
+}
+
+Status coordinate_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
+                        QueryMerge merge) {
+    Execution::Limits limits = limits_of(cx, timeout_ms);
+    limits.has_reader = false;
+    const std::uint64_t digest = index->digest();
+    auto body = [execution = Execution{*cx.keyspace.search, std::move(index), cx.clock, limits}, digest,
+                 dialect = default_dialect(cx), merge = std::move(merge)](Coordinator& coordinator) mutable {
+        return run_merge({coordinator, execution, digest, dialect}, merge);
+    };
+    return cx.shards->coordinate_within(cx, wait_limit(limits, cx.clock.steady_us()), std::move(body));
+}
+
+std::optional<QueryPayload> query_payload(const Context& cx) {
+    const std::shared_ptr<ShardRequest> request = shard_request(cx);
+    if (request == nullptr) return std::nullopt;
+    const Result<QueryPayload> payload = QueryPayload::decode(request->payload());
+    return payload ? std::optional{*payload} : std::nullopt;
+}
+
+int default_dialect(const Context& cx) {
+    const std::optional<QueryPayload> payload = query_payload(cx);
+    return payload ? payload->default_dialect : cx.settings.search.default_dialect;
 }
 
 void add_commands(Registry& registry) {

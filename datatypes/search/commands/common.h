@@ -4,7 +4,7 @@
 #pragma once
 
 #include "datatypes/command/context.h"
-#include "datatypes/search/execution/execution.h"
+#include "datatypes/search/distributed/cluster_query.h"
 
 namespace keel::search {
 
@@ -22,9 +22,23 @@ Status reply_changed(Context& cx);
 
 // Writes a whole reply. It is called again if the query restarts, and keeps no reference to the Context.
 using QueryAttempt = std::function<Steps(Execution&, Reply&)>;
-// In slices if the client can wait. For `reader`, see Execution.
+// In slices if the client can wait. For `reader`, see Execution. On a shard, Reader::documents() has only the selected keys.
 Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
                  QueryAttempt attempt, std::shared_ptr<Reader> reader = nullptr);
+
+// For a command that reads an index on all shards, after it has parsed its arguments:
+//
+//     if (must_fan_out(cx)) return coordinate_query(cx, index, timeout_ms, merge);     // KEEL_AWAIT(query.ask(replies)); ...
+//     return run_query(cx, index, timeout_ms, answer);
+//
+// On a shard, next_index() then returns the coordinator's index, or TRYAGAIN if it is missing or differs.
+using QueryMerge = std::function<Steps(ClusterQuery&)>;
+Status coordinate_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
+                        QueryMerge merge);
+// None unless coordinate_query() has sent the command. It stays valid during run_query().
+[[nodiscard]] std::optional<QueryPayload> query_payload(const Context& cx);
+// On a shard, that of the coordinator.
+[[nodiscard]] int default_dialect(const Context& cx);
 
 extern const std::span<const CommandSpec> kIndexCommands;
 extern const std::span<const CommandSpec> kDropCommands;

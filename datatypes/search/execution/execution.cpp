@@ -47,11 +47,12 @@ Steps Execution::run(Attempt attempt) {
     constexpr int kMaxPausingAttempts = 4;
     ++catalog_.counters.queries;
     for (int attempts = 0;; ++attempts) {
-        if (reader_ == nullptr && !index_->is_current()) KEEL_AWAIT(wait_for_index());
+        const bool needs_reader = reader_ == nullptr && limits_.has_reader;
+        if (needs_reader && !index_->is_current()) KEEL_AWAIT(wait_for_index());
         if (!may_continue()) break;
-        if (reader_ == nullptr) reader_ = std::make_shared<Reader>(index_, attempts > 0);
+        if (needs_reader) reader_ = std::make_shared<Reader>(index_, attempts > 0);
         for (Steps steps = attempt(*this); steps.step() && status_;) {
-            is_uninterrupted_ = attempts >= kMaxPausingAttempts && reader_->is_frozen();
+            is_uninterrupted_ = attempts >= kMaxPausingAttempts && needs_reader && reader_->is_frozen();
             if (!is_uninterrupted_) co_await kEndOfStep;
             if (!may_continue()) break;
         }

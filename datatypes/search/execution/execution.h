@@ -30,6 +30,7 @@ class Execution {
         std::int64_t fails_at_us = INT64_MAX;
         std::int64_t truncates_at_us = INT64_MAX;  // matching ends, and the result is partial
         bool blocks = false;                       // nothing else runs between the steps
+        bool has_reader = true;                    // false: it works on the replies of shards
     };
 
     // With a `reader`, the query continues on it, and cannot start again.
@@ -44,6 +45,9 @@ class Execution {
 
     // ---- For the attempt
 
+    [[nodiscard]] const Index& index() const { return *index_; }
+    [[nodiscard]] const Clock& clock() const { return clock_; }
+    [[nodiscard]] const Limits& limits() const { return limits_; }
     [[nodiscard]] Reader& reader() const { return *reader_; }
     [[nodiscard]] const std::shared_ptr<Reader>& shared_reader() const { return reader_; }
     std::suspend_always fail(Error error) {

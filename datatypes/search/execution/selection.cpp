@@ -61,6 +61,8 @@ Steps Selection::find_nearest_matches() {
             filter.count += docs.count();
         };
         KEEL_AWAIT(evaluate(Scored::no, add));
+    } else if (const Reader& reader = execution_.reader(); reader.is_limited()) {
+        filter = {&reader.documents(), reader.document_count()};
     }
     Distances& found = distances[&*query_.nearest];
     KEEL_AWAIT(find_nearest(execution_, *query_.nearest, filter, found));
@@ -98,7 +100,7 @@ Steps Selection::run_windows(const Planner& planner, Matcher& root, Matcher* sco
         }
         const DocId page = next - next % kPageIds;
         const Window window{page, next, std::min(next + width, page + kPageIds)};
-        Mask docs = live_in(contents.live(), window);
+        Mask docs = live_in(execution_.reader().documents(), window);
         if (!docs.empty()) root.filter(window, docs);
         if (!docs.empty()) {
             if (scored != nullptr) scoring_.score(*scored, window, docs, scores_);

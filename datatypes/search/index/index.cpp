@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/index.h"
 
+#include <xxhash.h>
+
 #include "datatypes/cold/store.h"
 #include "datatypes/search/index/reader.h"
 #include "datatypes/search/text/tokenizer.h"
@@ -105,7 +107,21 @@ void Index::finish_job() {
     if (job_ != nullptr) std::exchange(job_, nullptr)->steps.finish();
 }
 
+std::uint64_t Index::digest() const {
+    if (digest_) return *digest_;
+    const auto chain = [](std::uint64_t seed, Bytes text) {
+        return XXH3_64bits_withSeed(text.data(), text.size(), seed);
+    };
+    std::uint64_t sum = 0;
+    for (const std::string& argument : definition().to_arguments()) sum = chain(sum, argument);
+    for (const auto& [word, groups] : synonyms_) {
+        for (const std::string& group : groups) sum += chain(chain(0, word), group);
+    }
+    return digest_.emplace(sum);
+}
+
 void Index::extend(Definition definition, bool scans) {
+    digest_.reset();
     interrupt_readers();
     finish_job();
     const std::size_t text_fields = schema_->text_fields().size();
@@ -115,6 +131,7 @@ void Index::extend(Definition definition, bool scans) {
 }
 
 void Index::add_synonyms(Bytes group, std::span<const Bytes> words, bool scans) {
+    digest_.reset();
     interrupt_readers();
     std::string scratch;
     for (const Bytes word : words) {

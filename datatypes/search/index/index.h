@@ -48,6 +48,8 @@ class Index {
     [[nodiscard]] const std::shared_ptr<const Schema>& schema() const { return schema_; }
     [[nodiscard]] const Definition& definition() const { return schema_->definition(); }
     [[nodiscard]] const Synonyms& synonyms() const { return synonyms_; }
+    // Of the definition and the synonyms. It is the same in every process.
+    [[nodiscard]] std::uint64_t digest() const;
     [[nodiscard]] const Contents& contents() const { return *contents_; }
     [[nodiscard]] const Failures& failures() const { return failures_; }
     // Its prefixes without those that begin with another one.
@@ -127,6 +129,7 @@ class Index {
     std::shared_ptr<const Schema> schema_;
     std::vector<std::string> prefixes_;
     Synonyms synonyms_;
+    mutable std::optional<std::uint64_t> digest_;  // a cache
     std::unique_ptr<Contents> contents_;
     Record record_;  // reused
 

@@ -38,6 +38,16 @@ void Reader::unfreeze() {
     if (std::exchange(is_frozen_, false)) --index_->frozen_readers_;
 }
 
+Steps Reader::count_documents(const Term& term, std::size_t& count) const {
+    count = subset_ ? 0 : term.documents;
+    if (!subset_) return {};
+    return repeat_in_steps([this, &count, cursor = Postings::Cursor{term.postings}]() mutable {
+        for (std::size_t i = 0; i < kPageIds && cursor.doc() != kNoDoc; ++i, cursor.seek(cursor.doc() + 1))
+            count += subset_->docs.has(cursor.doc()) ? 1 : 0;
+        return cursor.doc() != kNoDoc;
+    });
+}
+
 void Reader::interrupt() {
     if (is_frozen_) status_ = kMustRestart;
     unfreeze();

@@ -13,7 +13,7 @@
 #include <absl/container/btree_map.h>
 
 #include "datatypes/cold/store.h"
-#include "datatypes/search/index/index.h"
+#include "datatypes/search/index/document_subset.h"
 
 namespace keel::search {
 
@@ -41,6 +41,18 @@ class Reader {
     [[nodiscard]] bool is_frozen() const { return is_frozen_; }
     void unfreeze();
     void follow_changes();
+
+    // For a shard, in the step in which the reader began.
+    Steps limit_to(const KeySelection& keys) { return select_documents(*index_, keys, subset_.emplace()); }
+    // While frozen: the documents that count for the query. Unless is_limited(), these are all of the Contents.
+    [[nodiscard]] bool is_limited() const { return subset_.has_value(); }
+    [[nodiscard]] const DocSet& documents() const { return subset_ ? subset_->docs : contents().live(); }
+    [[nodiscard]] std::size_t document_count() const { return subset_ ? subset_->count : contents().size(); }
+    [[nodiscard]] double text_length() const {
+        return subset_ ? subset_->text_length : contents().text().total_length();
+    }
+    // How many of them have the term. It takes no step unless is_limited().
+    Steps count_documents(const Term& term, std::size_t& count) const;
 
     // The results of the following are valid until the step ends.
 
@@ -78,6 +90,7 @@ class Reader {
     UnixMs now_;
     DocId end_;  // later documents are new
     Status status_;
+    std::optional<DocumentSubset> subset_;
     DocSet changed_;  // keys
     DocSet applied_;  // documents
     DocSet removed_;

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "datatypes/search/distributed/cluster_query.h"
+
+#include "datatypes/search/distributed/wire.h"
+
+namespace keel::search {
+
+std::string QueryPayload::encode() const {
+    std::string out{kPrefix};
+    put_text(out, index);
+    put_count(out, digest);
+    put_count(out, static_cast<std::uint64_t>(default_dialect));
+    for (const std::int64_t time_us : {fails_in_us, truncates_in_us})
+        put_count(out, static_cast<std::uint64_t>(std::clamp<std::int64_t>(time_us, 0, WireReader::kMaxCount)));
+    out.append(data);
+    return out;
+}
+
+Result<QueryPayload> QueryPayload::decode(Bytes encoded) {
+    constexpr std::uint64_t kMaxDialect = 4;
+    WireReader in{encoded};
+    in.require(in.take(kPrefix.size()) == kPrefix);
+    QueryPayload payload{.index = in.text(),
+                         .digest = in.count(UINT64_MAX),
+                         .default_dialect = static_cast<int>(in.count(kMaxDialect)),
+                         .fails_in_us = static_cast<std::int64_t>(in.count()),
+                         .truncates_in_us = static_cast<std::int64_t>(in.count()),
+                         .data = in.rest()};
+    if (in.has_failed() || payload.default_dialect == 0) return kInvalidQueryPayload;
+    return payload;
+}
+
+Steps ClusterQuery::ask(ShardReplies& replies, Bytes data) {
+    const std::int64_t now_us = execution_.clock().steady_us();
+    const QueryPayload payload{.index = execution_.index().definition().name,
+                               .digest = digest_,
+                               .default_dialect = default_dialect_,
+                               .fails_in_us = execution_.limits().fails_at_us - now_us,
+                               .truncates_in_us = execution_.limits().truncates_at_us - now_us,
+                               .data = data};
+    return coordinator_.ask({.payload = payload.encode()}, replies);
+}
+
+}  // namespace keel::search
