@@ -15,6 +15,7 @@ namespace keel::search {
 namespace {
 
 constexpr std::uint8_t kSavedVersion = 1;
+constexpr std::uint8_t kUnreadableVersion = 255;
 constexpr Bytes kCreateCommand = "FT.CREATE";
 constexpr Bytes kAliasCommand = "FT.ALIASADD";
 constexpr Bytes kSynonymCommand = "FT.SYNUPDATE";
@@ -41,11 +42,15 @@ void append_command(std::string& out, Bytes name, const std::vector<std::string>
     for (const Bytes argument : arguments) append_text(out, argument);
 }
 
-std::string make_envelope(std::uint8_t version, const Database& db, Bytes name) {
+std::string make_envelope(std::uint8_t version, int db, Bytes name) {
     std::string out(1, static_cast<char>(version));
-    append_number(out, static_cast<std::size_t>(db.index()));
+    append_number(out, static_cast<std::size_t>(db));
     append_text(out, name);
     return out;
+}
+
+std::string make_envelope(std::uint8_t version, const Database& db, Bytes name) {
+    return make_envelope(version, db.index(), name);
 }
 
 std::optional<std::uint32_t> take_number(Bytes& rest) {
@@ -63,7 +68,7 @@ std::optional<Bytes> take_text(Bytes& rest) {
 
 bool is_expected_command(const std::vector<Bytes>& command, Bytes index, bool is_first) {
     if (command.size() < 3) return false;
-    if (is_first) return command[0] == kCreateCommand && command[1] == index;
+    if (is_first) return (command[0] == kCreateCommand || command[0] == kDictionaryCommand) && command[1] == index;
     if (command[0] == kAliasCommand) return command.size() == 3 && command[2] == index;
     return command[0] == kSynonymCommand && command[1] == index;
 }
@@ -133,6 +138,22 @@ Status create_saved_index(Catalog& catalog, const Database& db, const SavedIndex
 
 }  // namespace
 
+std::string SavedIndex::encode(int db, Bytes name, const Commands& commands) {
+    std::string out = make_envelope(kSavedVersion, db, name);
+    for (const std::vector<Bytes>& command : commands) {
+        append_number(out, command.size());
+        for (const Bytes argument : command) append_text(out, argument);
+    }
+    return out;
+}
+
+std::string SavedIndex::encode_unreadable(Bytes name, Bytes reason, Bytes data) {
+    std::string out = make_envelope(kUnreadableVersion, 0, name);
+    append_text(out, reason);
+    out += data;
+    return out;
+}
+
 SavedIndex SavedIndex::parse(Bytes value) {
     Bytes rest = value.substr(value.empty() ? 0 : 1);
     const std::optional<std::uint32_t> db = take_number(rest);
@@ -142,6 +163,8 @@ SavedIndex SavedIndex::parse(Bytes value) {
 }
 
 Result<SavedIndex::Commands> SavedIndex::commands() const {
+    if (Bytes rest = body; version == kUnreadableVersion)
+        return Error{std::string{take_text(rest).value_or(kCorruptDefinition.text)}};
     if (version > kSavedVersion) return kNewerDefinition;
     if (version != kSavedVersion || body.empty()) return kCorruptDefinition;
     Commands all;
@@ -189,6 +212,10 @@ Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value) {
             fmt::format("a search index is in database {}, but `databases` is {}", saved.db, keyspace.count())};
     }
     const Database& db = keyspace.db(static_cast<int>(saved.db));
+    if (name == kDictionaryField) {
+        load_dictionary(catalog, db, saved);
+        return {};
+    }
     const auto found = catalog.indexes(db).find(saved.name);
     const std::shared_ptr<Index> index = found == catalog.indexes(db).end() ? nullptr : found->second;
     if (name == kGraphField) {

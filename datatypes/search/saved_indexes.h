@@ -6,6 +6,7 @@
 //     envelope           | version u8 | database u32 | name text |          frozen for all versions
 //     keel-index         | envelope | command | command | ... |             a command: count u32, that many texts
 //     keel-index-graph   | envelope | field u32 | links |                   index/saved_links.h
+//     keel-dictionary    | envelope | command |                             one FT.DICTADD
 //
 // Invariants:
 //   1. Equal definitions, aliases and synonyms give equal bytes. Digests rely on that.
@@ -31,13 +32,20 @@ class Catalog;
 
 inline constexpr Bytes kIndexField = "keel-index";
 inline constexpr Bytes kGraphField = "keel-index-graph";
+inline constexpr Bytes kDictionaryField = "keel-dictionary";
+inline constexpr Bytes kDictionaryCommand = "FT.DICTADD";
 
-[[nodiscard]] inline bool is_index_field(Bytes name) { return name == kIndexField || name == kGraphField; }
+[[nodiscard]] inline bool is_index_field(Bytes name) {
+    return name == kIndexField || name == kGraphField || name == kDictionaryField;
+}
 
 // A view of the value of either field.
 struct SavedIndex {
     using Commands = std::vector<std::vector<Bytes>>;
 
+    [[nodiscard]] static std::string encode(int db, Bytes name, const Commands& commands);
+    // For data of another server. Its commands() fail with `reason`.
+    [[nodiscard]] static std::string encode_unreadable(Bytes name, Bytes reason, Bytes data);
     // A truncated envelope gives version 0, with the whole value as its body.
     [[nodiscard]] static SavedIndex parse(Bytes value);
     // Of a definition: one FT.CREATE, then any FT.ALIASADD and FT.SYNUPDATE, all for this index.
@@ -52,6 +60,9 @@ struct SavedIndex {
 [[nodiscard]] bool has_definitions(const Keyspace& keyspace);
 // The values of kIndexField.
 [[nodiscard]] std::vector<std::string> save_definitions(const Keyspace& keyspace);
+// The values of kDictionaryField.
+[[nodiscard]] std::vector<std::string> save_dictionaries(const Keyspace& keyspace);
+void load_dictionary(Catalog& catalog, const Database& db, const SavedIndex& saved);
 // Emits one value of kGraphField in each step, for the indexes that exist now. They may change between the steps.
 Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes value)> emit);
 

@@ -37,7 +37,7 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
     for (const std::string& code : stream.plan().libraries) write({"FUNCTION", "LOAD", code});
     for (const auto& [name, record] : stream.plan().facts) {
         if (name == rdb::kSlotMigrationField) write({"PING", std::string{rdb::kSlotMigrationPrefix} + record});
-        if (name == search::kIndexField) write_index_field(name, record);
+        if (search::is_index_field(name)) write_index_field(name, record);
     }
     int selected = -1;
     KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {

@@ -130,6 +130,8 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
             plan.facts.emplace_back(search::kIndexField, std::move(definition));
             plan.has_indexes = true;
         }
+        for (std::string& dictionary : search::save_dictionaries(content.keyspace))
+            plan.facts.emplace_back(search::kDictionaryField, std::move(dictionary));
     }
     for (int i = 0; i < content.keyspace.count() && !content.without_keys; ++i) {
         const Database& db = content.keyspace.db(i);

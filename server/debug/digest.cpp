@@ -82,6 +82,7 @@ Digest digest_of(const Keyspace& keyspace) {
         });
     }
     for (const std::string& definition : search::save_definitions(keyspace)) all.add(definition);
+    for (const std::string& dictionary : search::save_dictionaries(keyspace)) all.add(dictionary);
     return all;
 }
 

@@ -49,6 +49,10 @@ class DatasetScanner final : public repl::verify::Scanner {
             const search::SavedIndex index = search::SavedIndex::parse(definition);
             add_definition(fmt::format("{}{} {}", repl::verify::kIndexMark, index.db, index.name), definition);
         }
+        for (const std::string& words : search::save_dictionaries(deps_.keyspace)) {
+            const search::SavedIndex saved = search::SavedIndex::parse(words);
+            add_definition(fmt::format("{}{} {} (dictionary)", repl::verify::kIndexMark, saved.db, saved.name), words);
+        }
         scan_.emplace(deps_.keyspace, salt, summary);
     }
     void stop_scan() override { scan_.reset(); }

@@ -256,7 +256,8 @@ Status Snapshots::try_received(const std::string& received) {
         explicit Databases(int count) : there(count) {}
         Status on_key(const rdb::StoredKey& key) override { return check(key.db); }
         void on_index_field(Bytes name, Bytes value) override {
-            if (name == search::kIndexField) max_index_db = std::max(max_index_db, search::SavedIndex::parse(value).db);
+            if (name == search::kIndexField || name == search::kDictionaryField)
+                max_index_db = std::max(max_index_db, search::SavedIndex::parse(value).db);
         }
         [[nodiscard]] Status check(std::int64_t db) const {
             if (db < there) return {};
