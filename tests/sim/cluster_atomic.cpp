@@ -24,7 +24,23 @@ const Item& AtomicScenario::choose(const std::vector<Item>& items) {
 
 void AtomicScenario::run(int rounds) {
     if (world_.error().empty()) set_up();
-    for (int i = 0; i < rounds && world_.error().empty(); ++i) run_round();
+    if (world_.error().empty() && world_.plan().queries) start_queries();
+    for (int i = 0; i < rounds && world_.error().empty(); ++i)
+        run_round(world_.plan().single_faults ? 1 : static_cast<int>(world_.random().below(7)));
+    if (queries_) queries_->check_success_rate();
+}
+
+void AtomicScenario::start_queries() {
+    const auto keys_in = [](const ClusterMember& one, unsigned slot) {
+        return std::vector<ClusterQueries::Key>(one.has_keys(slot) ? 1 : 0, slot);
+    };
+    const auto unavailable = [this](const ClusterMember& one) {
+        const cluster::AtomicMigrations& migrations = hosts_[ClusterWorld::index(one.number)]->migrations();
+        return migrations.hidden().with(migrations.paused());
+    };
+    queries_ = std::make_unique<ClusterQueries>(world_, ClusterQueries::Dataset{slots_, keys_in, unavailable});
+    run_round(/*faults=*/0);
+    queries_->allow_faults();
 }
 
 void AtomicScenario::set_up() {
@@ -54,9 +70,8 @@ void AtomicScenario::set_up() {
 
 // ---- A round
 
-void AtomicScenario::run_round() {
+void AtomicScenario::run_round(int faults) {
     const bool is_single = world_.plan().single_faults;
-    int faults = is_single ? 1 : static_cast<int>(world_.random().below(7));
     world_.trace(fmt::format("a round with up to {} faults begins", faults));
     clients_write_ = true;
     involved_.clear();
@@ -126,6 +141,7 @@ void AtomicScenario::step() {
     }
     if (!world_.plan().has_voters) note_stranded_keys();
     clients_.step();
+    if (queries_) queries_->step();
     if (clients_write_) clients_.increment(choose(slots_));
 }
 

@@ -11,15 +11,18 @@
 //     3. The faults end, and the cluster must settle without an operator.
 //
 // cluster_atomic_clients.h lists the checks. Without voters they hold only for single faults.
+// With queries, a first round has no faults.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "tests/sim/cluster_atomic_clients.h"
+#include "tests/sim/cluster_queries.h"
 
 namespace keel::sim {
 
@@ -34,7 +37,8 @@ class AtomicScenario {
     template <typename Item>
     [[nodiscard]] const Item& choose(const std::vector<Item>& items);
     void set_up();
-    void run_round();
+    void start_queries();
+    void run_round(int faults);
     void start_migration();
     void step();
     void check_epochs(const AtomicMember& one, const cluster::MigrationJob& job);
@@ -57,6 +61,7 @@ class AtomicScenario {
     ListenQueues queues_;
     AtomicHosts hosts_;
     AtomicClients clients_;
+    std::unique_ptr<ClusterQueries> queries_;
     std::vector<unsigned> slots_;
     std::vector<int> involved_;                // sources and targets of this round
     std::set<int> disturbed_;                  // nodes that had a fault in this round

@@ -41,7 +41,6 @@ class AtomicMember final : public ClusterMember {
     void start() override;
     // The node is down, and its log is lost.
     void lose_data();
-    [[nodiscard]] const Clock& clock() const { return clock_; }
     [[nodiscard]] const std::vector<AtomicMember*>& group() const;
     // By the client port.
     [[nodiscard]] bool reaches(const AtomicMember& other) const;

@@ -60,6 +60,9 @@ class ClusterMember : public cluster::Host {
     void step();
     [[nodiscard]] cluster::ThisNode& node() { return *node_; }
     [[nodiscard]] const cluster::Node& self() const { return node_->nodes().self(); }
+    [[nodiscard]] const Clock& clock() const { return clock_; }
+    // By the client port, in both directions.
+    [[nodiscard]] virtual bool is_connected_to(const ClusterMember& other) const;
 
     // Also of a stopped process.
     [[nodiscard]] const std::string& id() const { return is_alive() ? self().id : last_id_; }
@@ -142,8 +145,6 @@ class ClusterMember : public cluster::Host {
     // A full resync is needed, and the primary has yet to start its snapshot. The old data stays meanwhile.
     [[nodiscard]] bool awaits_snapshot();
     [[nodiscard]] virtual bool shares_voters_with(const ClusterMember& other) const;
-    // By the client port, in both directions.
-    [[nodiscard]] virtual bool is_connected_to(const ClusterMember& other) const;
     [[nodiscard]] bool has_data_of_shard() const;
     [[nodiscard]] bool needs_new_primary();
     virtual void copy_data();

@@ -39,8 +39,19 @@ bool MigrationScenario::has_split_shard() const {
 
 void MigrationScenario::run(int rounds) {
     if (world_.error().empty()) set_up();
+    if (world_.error().empty() && world_.plan().queries) start_queries();
     for (int i = 0; i < rounds && world_.error().empty(); ++i) run_round();
     if (keys_.committed_writes() == 0) world_.fail("no client write was committed");
+    if (queries_) queries_->check_success_rate();
+}
+
+void MigrationScenario::start_queries() {
+    const auto keys_in = [this](const ClusterMember& one, unsigned slot) { return keys_.keys_in(one, slot); };
+    const auto unavailable = [](const ClusterMember&) { return cluster::SlotSet{}; };
+    queries_ = std::make_unique<ClusterQueries>(world_, ClusterQueries::Dataset{slots_, keys_in, unavailable});
+    keys_.on_remove = [this](const ClusterMember& one, unsigned slot) { queries_->note_departure(one, slot); };
+    run_round(/*is_orderly=*/true);
+    queries_->allow_faults();
 }
 
 void MigrationScenario::set_up() {
@@ -75,9 +86,9 @@ void MigrationScenario::shrink(ClusterMember& small, ClusterMember& large) {
 
 // ---- A round
 
-void MigrationScenario::run_round() {
-    const bool has_faults = !world_.one_in(4);
-    start_tools();
+void MigrationScenario::run_round(bool is_orderly) {
+    const bool has_faults = !is_orderly && !world_.one_in(4);
+    start_tools(is_orderly);
     const auto is_done = [this] {
         return std::all_of(tools_.begin(), tools_.end(), [](const ReshardTool& tool) { return tool.is_done(); });
     };
@@ -87,6 +98,7 @@ void MigrationScenario::run_round() {
     for (int i = 0; i < kMaxSteps && world_.error().empty() && (!is_done() || extra_steps-- > 0); ++i) {
         if (has_faults) inject_fault();
         step();
+        if (queries_ && i < kMaxSteps / 4) move_slots_again();
     }
     world_.end_faults();
     for (int i = 0; i < 2 * kMaxSteps && world_.error().empty() && !is_done(); ++i) step();
@@ -103,7 +115,7 @@ void MigrationScenario::run_round() {
     if (settle(false)) keys_.check_owners();
 }
 
-void MigrationScenario::start_tools() {
+void MigrationScenario::start_tools(bool is_orderly) {
     std::vector<ClusterMember*> primaries;
     std::copy_if(members_.begin(), members_.end(), std::back_inserter(primaries),
                  [](const ClusterMember* one) { return !one->self().is_replica; });
@@ -115,12 +127,29 @@ void MigrationScenario::start_tools() {
         ClusterMember* const target = crosses ? last_source : primaries[world_.random().below(primaries.size())];
         if (source == nullptr || source == target || (!crosses && world_.one_in(2))) continue;
         constexpr std::uint64_t kPlans = 5;
-        const auto plan = world_.one_in(2) ? ReshardTool::Plan::finish
-                                           : static_cast<ReshardTool::Plan>(world_.random().below(kPlans));
+        const auto plan = is_orderly || world_.one_in(2)
+                              ? ReshardTool::Plan::finish
+                              : static_cast<ReshardTool::Plan>(world_.random().below(kPlans));
         tools_.emplace_back(world_, keys_, replicated_, slot, *source, *target, plan);
         last_source = source;
         last_target = target;
     }
+}
+
+void MigrationScenario::move_slots_again() {
+    const auto finished = std::ranges::find_if(tools_, &ReshardTool::has_finished);
+    if (finished == tools_.end()) return;
+    ClusterMember& source = finished->target();
+    ClusterMember& target = world_.one_in(2) ? finished->source() : world_.member(world_.pick());
+    if (&source == &target || !source.runs() || !target.runs() || target.self().is_replica) return;
+    // As redis-cli, the operator waits until the nodes agree on the owner.
+    for (ClusterMember* const one : members_) {
+        const cluster::Node* const owner = one->is_alive() ? one->node().nodes().owner(finished->slot()) : nullptr;
+        if (owner == nullptr || owner->id != source.id()) return;
+    }
+    ++world_.figures_.moves;
+    tools_.emplace_back(world_, keys_, replicated_, finished->slot(), source, target, ReshardTool::Plan::finish);
+    tools_.erase(finished);
 }
 
 void MigrationScenario::step() {
@@ -130,6 +159,7 @@ void MigrationScenario::step() {
     }
     keys_.step(clients_write_);
     for (ReshardTool& tool : tools_) tool.step();
+    if (queries_) queries_->step();
 }
 
 void MigrationScenario::apply_replicated(ClusterMember& replica) {
@@ -166,7 +196,8 @@ void MigrationScenario::interrupt(const ReshardTool& tool) {
 
 void MigrationScenario::inject_fault() {
     world_.disturb_network();
-    for (const ReshardTool& tool : tools_) {
+    for (ReshardTool& tool : tools_) {
+        if (queries_ && world_.one_in(60)) tool.fail_migrate();
         if (!tool.is_done() && world_.one_in(300)) interrupt(tool);
     }
     ClusterMember& one = world_.member(world_.pick());

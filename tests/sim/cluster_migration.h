@@ -10,13 +10,18 @@
 //
 // Clients write all the time; cluster_migration_keys.h lists what must hold for their keys. In half of the seeds one shard owns
 // only the slots that migrate, so that it can lose its last one.
+//
+// With queries, a first round has neither faults nor abandoned migrations. Slots often move on or back as soon as they have
+// arrived, and more MIGRATEs fail.
 #pragma once
 
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <vector>
 
 #include "tests/sim/cluster_migration_tool.h"
+#include "tests/sim/cluster_queries.h"
 
 namespace keel::sim {
 
@@ -32,8 +37,10 @@ class MigrationScenario {
     [[nodiscard]] bool has_split_shard() const;
     void set_up();
     void shrink(ClusterMember& small, ClusterMember& large);
-    void run_round();
-    void start_tools();
+    void start_queries();
+    void run_round(bool is_orderly = false);
+    void start_tools(bool is_orderly);
+    void move_slots_again();
     void step();
     void apply_replicated(ClusterMember& replica);
     void interrupt(const ReshardTool& tool);
@@ -54,6 +61,7 @@ class MigrationScenario {
         std::uint64_t id = 0;  // of the last log entry that was checked for a SETSLOT
     };
     std::vector<Applied> applied_;
+    std::unique_ptr<ClusterQueries> queries_;
     bool clients_write_ = false;
 };
 

@@ -65,6 +65,7 @@ MigrationKeys::LogEntry MigrationKeys::copy(const ClusterMember& from, ClusterMe
 
 MigrationKeys::LogEntry MigrationKeys::remove(ClusterMember& member, unsigned slot, Key key) {
     const auto id = find(member, slot, key);
+    if (id && on_remove) on_remove(member, slot);
     return id ? append(member, slot, *id) : append_marker(member);
 }
 

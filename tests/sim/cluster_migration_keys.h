@@ -13,6 +13,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -54,6 +55,7 @@ class MigrationKeys {
     // RESTORE with REPLACE
     LogEntry copy(const ClusterMember& from, ClusterMember& to, unsigned slot, Key key);
     LogEntry remove(ClusterMember& member, unsigned slot, Key key);
+    std::function<void(const ClusterMember&, unsigned slot)> on_remove;
     // The shard neither serves nor redirects a write of a locked key. A real lock ends with its process, but a new primary
     // redirects no write before a majority has its log.
     void lock(const ClusterMember& member, Key key) { locks_.insert({shard_of(member), key}); }

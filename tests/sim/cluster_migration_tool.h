@@ -30,6 +30,10 @@ class ReshardTool {
                 ClusterMember& source, ClusterMember& target, Plan plan);
 
     void step();
+    // If a key is on both nodes now, it stays there.
+    void fail_migrate() {
+        if (!is_done() && phase_ == Phase::restored) stop("the reply to RESTORE is lost");
+    }
     [[nodiscard]] bool is_done() const { return steps_.empty(); }
     // Both nodes have acknowledged SETSLOT NODE.
     [[nodiscard]] bool has_finished() const { return is_done() && !has_stopped_ && plan_ == Plan::finish; }

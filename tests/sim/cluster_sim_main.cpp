@@ -12,7 +12,10 @@
 //   --single 1       one fault at a time, and the cluster recovers in between; --steps counts the faults
 //   --migration 1    key migration under faults (cluster_migration.h); --steps counts the rounds
 //   --atomic 1       atomic slot migration under faults (cluster_atomic.h); --steps counts the rounds
+//   --queries 1      with --migration or --atomic: also queries over all shards (cluster_queries.h)
 //   --without RULE   clusters that lack a rule: it ends well as soon as one of them fails
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -34,7 +37,7 @@ struct NamedRule {
     Rule rule;
     const char* failure;  // that its lack leads to; empty: any
 };
-constexpr std::array<NamedRule, 13> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
+constexpr std::array<NamedRule, 18> kRules{{{"votes-on-disk", Rule::votes_on_disk, "after it did for another node"},
                                             {"whole-data", Rule::whole_data, "without the data"},
                                             {"pauses-forgiven", Rule::pauses_forgiven, "which had no trouble"},
                                             {"target-commit", Rule::target_commit, "lost key"},
@@ -45,6 +48,11 @@ constexpr std::array<NamedRule, 13> kRules{{{"votes-on-disk", Rule::votes_on_dis
                                             {"shard-of-copy", Rule::shard_of_copy, "without the data"},
                                             {"handover-wait", Rule::handover_wait, " committed "},
                                             {"nomination", Rule::nomination, "disk"},
+                                            {"excluded-keys", Rule::excluded_keys, "twice"},
+                                            {"departures", Rule::departures, "misses key"},
+                                            {"migration-target", Rule::migration_target, "misses key"},
+                                            {"assigned-slots", Rule::assigned_slots, "twice"},
+                                            {"reported-slots", Rule::reported_slots, "misses key"},
                                             {"steady-clock", Rule::steady_clock, ""},
                                             {"greater-epoch", Rule::greater_epoch, ""}}};
 
@@ -72,6 +80,7 @@ int main(int argc, char** argv) {
         if (name == "--mass") plan.single_faults = plan.mass_failure = value != 0;
         if (name == "--migration") plan.migration = value != 0;
         if (name == "--atomic") plan.atomic = value != 0;
+        if (name == "--queries") plan.queries = value != 0;
         if (name == "--steps") steps = static_cast<int>(value);
         if (name == "--without") {
             const auto* const rule = std::find_if(
@@ -111,6 +120,9 @@ int main(int argc, char** argv) {
         sum.elections += figures.elections;
         sum.orders += figures.orders;
         sum.moves += figures.moves;
+        sum.queries += figures.queries;
+        sum.answered_queries += figures.answered_queries;
+        sum.queries_with_stranded_keys += figures.queries_with_stranded_keys;
         sum.slowest_failover_us = std::max(sum.slowest_failover_us, figures.slowest_failover_us);
         sum.slowest_handover_us = std::max(sum.slowest_handover_us, figures.slowest_handover_us);
         sum.slowest_settling_us = std::max(sum.slowest_settling_us, figures.slowest_settling_us);
@@ -133,5 +145,8 @@ int main(int argc, char** argv) {
                 static_cast<double>(sum.slowest_settling_us) / 1e6);
     if (sum.slowest_mass_failover_us != 0)
         std::printf("slowest mass failover %.3f s\n", static_cast<double>(sum.slowest_mass_failover_us) / 1e6);
+    if (plan.queries)
+        fmt::print("{} queries, {} succeeded, {} of those while a key was stranded\n", sum.queries,
+                   sum.answered_queries, sum.queries_with_stranded_keys);
     return failed == 0 && plan.without == Rule::none ? 0 : 1;
 }

@@ -67,7 +67,12 @@ enum class Rule : std::uint8_t {
     slot_fence,
     shard_of_copy,
     handover_wait,
-    nomination
+    nomination,
+    excluded_keys,
+    departures,
+    migration_target,
+    assigned_slots,
+    reported_slots
 };
 
 struct ClusterPlan {
@@ -81,6 +86,7 @@ struct ClusterPlan {
     bool mass_failure = false;         // the only single fault is (q)
     bool migration = false;            // cluster_migration.h
     bool atomic = false;               // cluster_atomic.h
+    bool queries = false;              // with either of these two: cluster_queries.h
     Rule without = Rule::none;
     [[nodiscard]] bool lacks(Rule rule) const { return without == rule; }
     [[nodiscard]] std::size_t voter_majority() const {
@@ -109,6 +115,9 @@ class ClusterWorld {
         std::uint64_t elections = 0;
         std::uint64_t orders = 0;
         std::uint64_t moves = 0;
+        std::uint64_t queries = 0;
+        std::uint64_t answered_queries = 0;
+        std::uint64_t queries_with_stranded_keys = 0;
         std::int64_t slowest_failover_us = 0;
         std::int64_t slowest_handover_us = 0;
         std::int64_t slowest_settling_us = 0;
@@ -151,6 +160,7 @@ class ClusterWorld {
   private:
     friend class AtomicScenario;
     friend class AvailabilityScenario;
+    friend class ClusterQueries;
     friend class MigrationScenario;
 
     struct Chunk {
