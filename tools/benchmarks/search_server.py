@@ -43,10 +43,11 @@ class SearchServer(Server):
     timeout_s = 600
     poll_s = 0.02
 
-    def __init__(self, stack: ExitStack, binary: str, *schema: object, environment: Optional[Mapping[str, str]] = None) -> None:
+    def __init__(self, stack: ExitStack, binary: str, *schema: object, environment: Optional[Mapping[str, str]] = None,
+                 port: Optional[int] = None, settings: Iterable[object] = ()) -> None:
         """With a schema, it has an index on all hashes."""
-        super().__init__(stack, binary, prefix=on_core(SERVER_CORE), environment=environment)
-        self.start("--dir", self.directory, "--save", "")
+        super().__init__(stack, binary, port=port, prefix=on_core(SERVER_CORE), environment=environment)
+        self.start("--dir", self.directory, "--save", "", *settings)
         self.connection = redis.Connection("127.0.0.1", self.port, socket_timeout=self.timeout_s)
         stack.callback(self.connection.disconnect)
         self.has_index = False
