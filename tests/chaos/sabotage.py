@@ -7,6 +7,8 @@ from chaos_harness import checks, replies, time_limits, violation
 from chaos_harness.actions.migration import checked_migration
 from chaos_harness.actions.registry import action
 from chaos_harness.cluster import slot_of
+from chaos_harness.queries.dataset import INDEXES
+from chaos_harness.queries.suite import FAULTLESS_ACTIONS
 from chaos_harness.workload import TAGS
 
 
@@ -180,3 +182,32 @@ def lose_feed_entry(step):
         primary.call("XDEL", "changes", entry_id)
     step.workload.await_progress()
     violation.PATIENCE = 10
+
+
+@action(lossless=True, weight=0)
+def query_one_shard(step):
+    """Let each node answer TS.MRANGE alone."""
+    for node in step.cluster.servers:
+        node.call("CONFIG", "SET", "cluster-fanout-queries", "no")
+    step.workload.await_progress(50)
+
+
+@action(lossless=True, weight=0)
+def drop_index(step):
+    """Drop an index that must exist."""
+    INDEXES["lost"] = "SCHEMA rank NUMERIC"
+    step.any_shard().primary.pipeline([("FT.CREATE", "lost", *INDEXES["lost"].split()), ("FT.DROPINDEX", "lost")])
+    violation.PATIENCE = 10
+
+
+@action(lossless=True, weight=0)
+def time_out_queries(step):
+    """Pause the clients of a primary in a step that claims to have no fault."""
+    FAULTLESS_ACTIONS.add("time_out_queries")
+    for node in step.cluster.servers:
+        node.call("CONFIG", "SET", "cluster-fanout-timeout", 10)
+    for _ in range(10):
+        step.note("CLIENT PAUSE")
+        step.any_shard().primary.pipeline([("CLIENT", "PAUSE", 500), ("PING",)])
+    for node in step.cluster.servers:
+        node.call("CONFIG", "SET", "cluster-fanout-timeout", 30000)

@@ -15,6 +15,7 @@
                            migration_counts records the outcomes
     consistency/           the clients and checks of --consistency
     namespaces/            the clients and checks of --namespaces
+    queries/               the clients and checks of --queries
     kubernetes/            --kubernetes: the manifests and scripts of packaging/kubernetes under a simulated kubelet
     ledger, checks         the record of all writes, and its comparison with the servers' data
     deployment             shards of nodes; voter_group, sentinel_group and cluster operate one topology each

@@ -23,7 +23,7 @@ from .kubernetes.steps import STEPS
 from .launcher import Launcher
 from .migration_counts import describe_migrations
 from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, NAMESPACE_CHOICES, TOPOLOGIES
-from .plan import Plan, make_consistency_plan, make_migration_plan, make_namespace_plan, make_plan
+from .plan import Plan, make_consistency_plan, make_migration_plan, make_namespace_plan, make_plan, make_query_plan
 from .run import Run
 from .timing import TIMING_CHOICES, at_default
 
@@ -72,6 +72,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--consistency", action="store_true", help="use QUORUM, STRONG and session tokens, and check linearizability")
     add("--migrations", action="store_true", help="run one atomic slot migration in each step, with a cancel, a fault or a failover")
     add("--namespaces", action="store_true", help="flood a cache namespace beside STRONG orders and locks, and consume a change feed")
+    add("--queries", action="store_true", help="compare queries over all shards with one server, through failovers and migrations")
     add("--kubernetes", type=existing_path, metavar="DIRECTORY", help="run the pods of packaging/kubernetes/voters or "
         "packaging/kubernetes/cluster as a kubelet would. --steps actions follow three fixed ones")
     add("--control", choices=CONTROLS, help="record a history that is not linearizable, so the run must fail: EVENTUAL reads from "
@@ -93,6 +94,7 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
     result += ["--consistency"] if arguments.consistency else []
     result += ["--migrations"] if arguments.migrations else []
     result += ["--namespaces"] if arguments.namespaces else []
+    result += ["--queries"] if arguments.queries else []
     result += ["--control", arguments.control] if arguments.control else []
     paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from,
              "--kubernetes": arguments.kubernetes}
@@ -101,8 +103,12 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
 
 def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]:
     keel, fixed = is_keel(arguments.server), dict(arguments.set)
+    modes = arguments.consistency, arguments.migrations, arguments.control, arguments.upgrade_from, arguments.kubernetes
+    if arguments.queries:
+        if not keel or any(modes) or arguments.namespaces or fixed.keys() & {*CONSISTENCY_CHOICES, *NAMESPACE_CHOICES}:
+            raise ValueError("--queries needs the current keel-server on every node, and takes no other mode or its options")
+        return [make_query_plan(seed, fixed, arguments.actions, arguments.steps) for seed in arguments.seeds]
     if arguments.namespaces:
-        modes = arguments.consistency, arguments.migrations, arguments.control, arguments.upgrade_from, arguments.kubernetes
         if not keel or any(modes) or fixed.keys() & CONSISTENCY_CHOICES.keys():
             raise ValueError("--namespaces needs the current keel-server on every node, and takes no other mode or its options")
         return [make_namespace_plan(seed, fixed, arguments.actions, arguments.steps) for seed in arguments.seeds]

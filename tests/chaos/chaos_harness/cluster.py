@@ -137,9 +137,9 @@ class Cluster(Deployment):
     def failure_reports(self) -> int:
         return sum(int(parse_fields(node.call("CLUSTER", "INFO")).get("cluster_stats_messages_fail_sent", 0)) for node in self.servers)
 
-    def migrate(self, source: Node, target: Node, keys: list[str], timeout_ms: int = 20000) -> None:
+    def migrate(self, source: Node, target: Node, keys: list[str], timeout_ms: int = 20000, copy: bool = False) -> None:
         auth: list[Argument] = ["AUTH2", "admin", config.PASSWORD] if self.options.acl else []
-        source.call("MIGRATE", target.endpoint, config.PORT, "", 0, timeout_ms, "REPLACE", *auth, "KEYS", *keys)
+        source.call("MIGRATE", target.endpoint, config.PORT, "", 0, timeout_ms, "REPLACE", *(["COPY"] if copy else []), *auth, "KEYS", *keys)
 
     def cli(self, *arguments: str) -> None:
         """Runs `redis-cli --cluster`."""

@@ -76,6 +76,7 @@ def server_config(options: Options, host_name: str) -> list[str]:
     if options.acl:
         lines += ["user default off", "masteruser replica", f"masterauth {PASSWORD}"]
         users = USERS | ({"replica": f"{USERS['replica']} {MIGRATION_RULES}"} if options.migrations else {})
+        users["replica"] += " +shardlink" if options.queries else ""
         lines += [f"user {name} on >{PASSWORD} {rules}" for name, rules in users.items() if name != "app" or not options.consistency]
     if options.voters:
         lines += [f"consistency-voters {1 if options.single else 3}"]
@@ -83,6 +84,8 @@ def server_config(options: Options, host_name: str) -> list[str]:
         lines += _consistency(options)
     if options.namespaces:
         lines += _namespaces(options)
+    if options.queries:
+        lines += ["namespace docs doc: ordered yes", "cluster-fanout-queries yes", "cluster-databases 2"]
     if options.elections:
         lines += [f"consistency-group-name {GROUP}"]
     if options.names:

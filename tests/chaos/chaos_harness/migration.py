@@ -26,8 +26,8 @@ def _slots_of(cluster: Cluster, shard: Shard) -> set[int]:
 
 
 def _redirections(cluster: Cluster, node: Node) -> int:
-    """The errors that only a migration key by key may cause. Reads with AFTER or MAXAGE also get TRYAGAIN from a lagging node."""
-    codes = ("ASK",) if cluster.options.consistency else ("ASK", "TRYAGAIN")
+    """The errors that only a migration key by key may cause. Session reads and queries over all shards also get TRYAGAIN."""
+    codes = ("ASK",) if cluster.options.consistency or cluster.options.queries else ("ASK", "TRYAGAIN")
     errors = node.info("errorstats")
     return sum(int(errors.get(f"errorstat_{code}", "count=0").partition("=")[2]) for code in codes)
 

@@ -53,6 +53,7 @@ class Options:
     control: str | None = None
     migrations: bool = False  # the nodes are configured for atomic slot migrations
     cache_limit: str | None = None  # with --namespaces
+    queries: bool = False
 
     @property
     def consistency(self) -> bool:

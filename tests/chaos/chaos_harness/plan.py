@@ -14,6 +14,7 @@ SINGLE_SERVER = ["kill_group", "brief_primary_outage", "kill_group"]
 RESYNC_FAULTS = ["replica_fails_in_resync"] + ["primary_fails_in_resync"] * 3
 FAILOVERS = ["kill_primary", "pause_primary", "partition_primary", "planned_failover", "restart_primary", "kill_primary_of_slow_replica",
              "power_loss"]
+RESHARDS = ["reshard_back_and_forth", "failover_in_reshard", "crash_in_reshard", "kill_reshard_target", "add_and_remove_shard"]
 CONTROL_ACTIONS = {"replica-reads": ["partition_replica_from_primary"], "wait": ["partition_primary"]}
 
 
@@ -68,11 +69,24 @@ def make_migration_plan(seed: int, fixed: dict[str, str], names: list[str], step
 def make_namespace_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int) -> Plan:
     """Each step is a failover. In a cluster, every second one is a migration instead, and the first of those has no fault."""
     options = choose_namespace_options(seed, fixed)
-    rng = random.Random(f"{seed}/namespaces")
-    kinds = [[name for name in rng.sample(kind, len(kind)) if ACTIONS[name].applies(options)] for kind in (FAILOVERS, migration.NAMES)]
+    return _plan(seed, options, names or _alternate(random.Random(f"{seed}/namespaces"), options, steps))
+
+
+def make_query_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int) -> Plan:
+    """Failovers, atomic migrations and key-by-key migrations alternate."""
+    options = choose_options(seed, {"topology": "cluster" if seed % 2 else "cluster-voters", "tier": "off"} | fixed)
+    if not options.cluster:
+        raise ValueError("--queries needs a cluster")
+    options = dataclasses.replace(options, migrations=True, queries=True)
+    return _plan(seed, options, names or _alternate(random.Random(f"{seed}/queries"), options, steps, RESHARDS))
+
+
+def _alternate(rng: random.Random, options: Options, steps: int, *more_kinds: list[str]) -> list[str]:
+    kinds = [[name for name in rng.sample(kind, len(kind)) if ACTIONS[name].applies(options)]
+             for kind in (FAILOVERS, migration.NAMES, *more_kinds)]
     kinds[1].sort(key=lambda name: name != "migrate_slots")
     cycles = itertools.cycle([itertools.cycle(kind) for kind in kinds if kind])
-    return _plan(seed, options, names or [next(next(cycles)) for _ in range(steps)])
+    return [next(next(cycles)) for _ in range(steps)]
 
 
 def _draw_actions(seed: int, options: Options, steps: int, keel: bool) -> list[str]:

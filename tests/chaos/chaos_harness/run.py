@@ -24,6 +24,7 @@ from .node import Node, NodeSettings
 from .options import Options
 from .pace import Pace
 from .plan import Plan
+from .queries.suite import QuerySuite
 from .replies import ReplyWatch
 from .sentinel_group import SentinelGroup
 from .snapshot_load import SnapshotLoad
@@ -67,24 +68,28 @@ class Run:
         self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory, self._pace)
         self._replies = ReplyWatch(self._deployment)
         self._ledger = Ledger()
-        client_count = 1 if plan.options.consistency or plan.options.namespaces else 4 if plan.options.migrations else 2
+        has_suite = plan.options.consistency or plan.options.namespaces or plan.options.queries
+        client_count = 1 if has_suite else 4 if plan.options.migrations else 2
         clients = [new_redis_py_client(self._deployment) for _ in range(client_count)]
         clients += [IoredisClient(self._deployment, ioredis)] if ioredis else []
         confirm = plan.options.voters and not plan.options.levels  # with a level, the reply is the confirmation
         writers = [LedgerWriter(number, client, self._ledger, plan.seed, confirm) for number, client in enumerate(clients)]
         self._consistency = ConsistencySuite(self._deployment, plan.seed) if plan.options.consistency else None
         self._namespaces = NamespaceSuite(self._deployment, plan.seed) if plan.options.namespaces else None
-        suite = self._consistency or self._namespaces
+        self._queries = QuerySuite(self._deployment, plan.seed) if plan.options.queries else None
+        suite = self._consistency or self._namespaces or self._queries
         self._workload = Workload([*writers, *(suite.drivers if suite else [])], self._pace)
 
     def execute(self) -> bool:
         """Prints the steps, and the result as the last line."""
-        suite = self._consistency or self._namespaces
+        suite = self._consistency or self._namespaces or self._queries
         try:
             self._deployment.create()
             self._snapshots.fill()
             if self._namespaces:
                 self._namespaces.fill_cache()
+            if self._queries:
+                self._queries.fill()
             self._warm_up()
             for number, action in enumerate(self._plan.actions, 1):
                 self._stage = f"step {number}, {action.name}"
@@ -146,15 +151,17 @@ class Run:
             deployment.settle()
         restart = starts != {node: node.starts for node in deployment.nodes}
         promise = promise_after(deployment.options, step.lossless, deployment.unplanned_failovers != failovers, restart)
-        self._verify(min(promise, step.max_promise))
+        self._verify(min(promise, step.max_promise), action.name if deployment.unplanned_failovers == failovers else None)
 
-    def _verify(self, promise: Promise) -> None:
+    def _verify(self, promise: Promise, undisturbed_action: str | None = None) -> None:
         self._workload.pause()
         self._workload.check_errors()
         if self._consistency and promise is not Promise.NOTHING:
             self._consistency.verify()
         if self._namespaces:
             self._namespaces.verify()
+        if self._queries and promise is not Promise.NOTHING:
+            self._queries.verify(undisturbed_action)
         checks.check_replicas(self._deployment)
         self._ledger.verify(checks.read_data(self._deployment), promise)
         self._tiers.check(self._deployment.servers)

@@ -27,6 +27,8 @@ class Check(enum.Enum):
     DURABLE = "orders and locks keep their confirmed values"
     MEMORY = "the cache evicts, and no order or lock gets OOM"
     FEED = "the change feed rebuilds the orders exactly"
+    QUERIES = "a query over all shards returns what one server would, or an error"
+    INDEXES = "all nodes have the indexes that were created and not dropped"
     HANDOVER = "a pod hands the primary role over before it stops"
     READINESS = "a pod is ready when its shard can rely on it"
     SECRET = "the password is on no command line, in no log and on no volume"

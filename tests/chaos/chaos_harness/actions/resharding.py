@@ -34,8 +34,9 @@ class Migration:
         return keys
 
     def move(self, keys: list[str]) -> None:
-        for start in range(0, len(keys), 4):
-            self._cluster.migrate(self.source.primary, self.target.primary, keys[start:start + 4])
+        batch = max(4, len(keys) // 25)  # an atomic migration leaves hundreds of filler keys
+        for start in range(0, len(keys), batch):
+            self._cluster.migrate(self.source.primary, self.target.primary, keys[start:start + batch])
             self._step.linger(0, 0.2)
 
     def finish(self) -> None:

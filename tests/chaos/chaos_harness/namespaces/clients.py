@@ -11,7 +11,7 @@ import random
 from typing import Any
 
 from .. import config
-from ..clients import Command
+from ..clients import TIMEOUT_SECONDS, Command
 from ..consistency.connection import ServerError
 from ..consistency.routing import Router, login
 from ..deployment import Deployment
@@ -35,10 +35,11 @@ def cache_page(key: str) -> list[Command]:
 class PlainDriver(Driver):
     """A client without a consistency level."""
 
-    def __init__(self, name: str, deployment: Deployment, seed: int, seconds_between: float) -> None:
+    def __init__(self, name: str, deployment: Deployment, seed: int, seconds_between: float, timeout_seconds: float = TIMEOUT_SECONDS,
+                 user: str = "app") -> None:
         super().__init__(random.Random(f"{seed}/{name}"), seconds_between, seconds_after_error=0.1)
         self.name = name
-        self.router = Router(deployment, login("app") if config.credentials(deployment.options, "app") else [])
+        self.router = Router(deployment, login(user) if config.credentials(deployment.options, user) else [], timeout_seconds)
         self.numbers = itertools.count()
 
     @abc.abstractmethod
