@@ -156,6 +156,7 @@ void set_up_fanout(Server& server) {
             return server.dispatcher.check_permissions(session, call, acl::Where::toplevel);
         }});
     server.dispatcher.context().shards = server.fanout.get();
+    server.search->join_cluster(server.cluster_deps, *server.fanout);
     server.migrations.on_key_moved = [&server](Bytes key) {
         server.cluster->departures().note(slot_of(key), server.clock.steady_us());
     };

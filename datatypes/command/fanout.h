@@ -126,6 +126,9 @@ class Shards {
     [[nodiscard]] virtual std::shared_ptr<ShardRequest> request_of(const Context& cx) const = 0;
     [[nodiscard]] virtual bool serves_all_slots() const = 0;
 
+    // Calls `clear` for a client's flush, which also affects the cluster's search definitions. -1: all databases.
+    std::function<void(Context& cx, int db, const std::function<void()>& clear)> run_flush;
+
   protected:
     ~Shards() = default;
 };

@@ -39,11 +39,16 @@ void note_flush(Context& cx, int db, std::size_t keys) {
     if (keys > 1) cx.effects.count(keys - 1);
 }
 
+void clear_keys(Context& cx, int db, const std::function<void()>& clear) {
+    if (cx.shards == nullptr || cx.args.logged()) return clear();
+    cx.shards->run_flush(cx, db, clear);
+}
+
 // FLUSHDB [ASYNC | SYNC]
 Status flushdb(Context& cx) {
     KEEL_TRY(const bool lazily, read_flush_mode(cx));
     note_flush(cx, cx.db().index(), cx.db().size());
-    cx.db().clear(lazily);
+    clear_keys(cx, cx.db().index(), [&] { cx.db().clear(lazily); });
     cx.reply().ok();
     return {};
 }
@@ -52,7 +57,7 @@ Status flushdb(Context& cx) {
 Status flushall(Context& cx) {
     KEEL_TRY(const bool lazily, read_flush_mode(cx));
     note_flush(cx, -1, cx.keyspace.keys());
-    cx.keyspace.clear(lazily);
+    clear_keys(cx, -1, [&] { cx.keyspace.clear(lazily); });
     cx.reply().ok();
     return {};
 }

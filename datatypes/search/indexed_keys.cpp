@@ -7,6 +7,7 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/command/registry.h"
+#include "datatypes/keyspace/slot.h"
 #include "datatypes/search/index/catalog.h"
 
 namespace keel::search {
@@ -35,18 +36,16 @@ Result<std::vector<std::string>> scan_for_documents(const Keyspace& keyspace, co
     return keys;
 }
 
-void propagate_drop(Effects& effects, const Index& index, std::span<const std::string> documents) {
+void propagate_deletion(Effects& effects, int db, std::span<const std::string> documents, bool by_slot) {
     constexpr std::size_t kKeysPerCommand = 256;
-    const int db = index.db().index();
-    std::vector<std::string> drop{"FT.DROPINDEX", index.definition().name};
-    if (index.definition().idle_seconds != 0) drop.emplace_back("_FORCEKEEPDOCS");
-    effects.replicate_as(db, std::move(drop));
-    for (std::size_t at = 0; at < documents.size(); at += kKeysPerCommand) {
-        const auto batch = documents.subspan(at, std::min(kKeysPerCommand, documents.size() - at));
-        std::vector<std::string> unlink{"UNLINK"};
-        unlink.insert(unlink.end(), batch.begin(), batch.end());
-        effects.replicate_as(db, std::move(unlink));
+    std::map<std::uint16_t, std::vector<std::string>> commands;
+    for (const std::string& key : documents) {
+        std::vector<std::string>& unlink = commands[by_slot ? slot_of(key) : std::uint16_t{0}];
+        if (unlink.size() > kKeysPerCommand) effects.replicate_as(db, std::exchange(unlink, {}));
+        if (unlink.empty()) unlink.emplace_back("UNLINK");
+        unlink.push_back(key);
     }
+    for (auto& [slot, unlink] : commands) effects.replicate_as(db, std::move(unlink));
 }
 
 }  // namespace
@@ -86,10 +85,15 @@ Result<std::vector<std::string>> list_documents(Keyspace& keyspace, Index& index
     return keys;
 }
 
-void drop_with_documents(Keyspace& keyspace, Effects& effects, Index& index, std::span<const std::string> documents) {
-    Database& db = keyspace.db(index.db().index());
+void drop_index(Keyspace& keyspace, Effects& effects, Index& index) {
     keyspace.search->drop(index);
     effects.count(1);
+    std::vector<std::string> drop{"FT.DROPINDEX", index.definition().name};
+    if (index.definition().idle_seconds != 0) drop.emplace_back("_FORCEKEEPDOCS");
+    effects.replicate_as(index.db().index(), std::move(drop));
+}
+
+void delete_documents(Database& db, Effects& effects, std::span<const std::string> documents, bool by_slot) {
     for (const std::string& name : documents) {
         const Key key{name};
         if (Entry* const entry = db.write(key)) {
@@ -97,7 +101,7 @@ void drop_with_documents(Keyspace& keyspace, Effects& effects, Index& index, std
             effects.changed(db.index(), effects.keep(name), events::kDel);
         }
     }
-    if (effects.heard()) propagate_drop(effects, index, documents);
+    if (effects.heard()) propagate_deletion(effects, db.index(), documents, by_slot);
 }
 
 }  // namespace keel::search

@@ -14,6 +14,7 @@
 
 namespace keel {
 class Command;
+class Database;
 class Effects;
 class Keyspace;
 }  // namespace keel
@@ -30,7 +31,9 @@ class Index;
 Status check_deletable(const Index& index, const SettingsView& settings);
 // The keys that a query for `*` would return. It does not wait for a scan. Fails if the tier cannot read a value.
 Result<std::vector<std::string>> list_documents(Keyspace& keyspace, Index& index);
-// Drops the index, deletes `documents`, and propagates both. The caller must own a reference to the index.
-void drop_with_documents(Keyspace& keyspace, Effects& effects, Index& index, std::span<const std::string> documents);
+// Deletes and propagates them. With `by_slot`, each propagated command has one slot, as a slot migration requires.
+void delete_documents(Database& db, Effects& effects, std::span<const std::string> documents, bool by_slot);
+// Drops it and propagates that. The caller must own a reference to the index.
+void drop_index(Keyspace& keyspace, Effects& effects, Index& index);
 
 }  // namespace keel::search

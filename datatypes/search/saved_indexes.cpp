@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "datatypes/search/index/catalog.h"
+#include "datatypes/search/shared_definitions.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -123,17 +124,47 @@ Steps emit_graphs(std::vector<GraphToSave> graphs, std::function<void(Bytes)> em
 
 // ---- Loading
 
-Status create_saved_index(Catalog& catalog, const Database& db, const SavedIndex& saved) {
+Status create_saved_index(Catalog& catalog, const Database& db, const SavedIndex& saved, bool scans) {
     KEEL_TRY(const SavedIndex::Commands commands, saved.commands());
     KEEL_TRY(DefinitionRequest request, parse_create(std::span{commands.front()}.subspan(1)));
-    const std::shared_ptr<Index> index = catalog.create(db, std::move(request.definition), /*scans=*/true);
+    const std::shared_ptr<Index> index = catalog.create(db, std::move(request.definition), scans);
     for (const std::vector<Bytes>& command : std::span{commands}.subspan(1)) {
         if (command[0] == kAliasCommand)
             catalog.set_alias(db, command[1], index);
         else
-            index->add_synonyms(command[2], std::span{command}.subspan(3), /*scans=*/true);
+            index->add_synonyms(command[2], std::span{command}.subspan(3), scans);
     }
     return {};
+}
+
+bool only_adds_fields(const Definition& current, Definition next) {
+    if (next.fields.size() < current.fields.size()) return false;
+    next.fields.resize(current.fields.size());
+    return next.to_arguments() == current.to_arguments();
+}
+
+// Nothing if one was removed.
+std::optional<Synonyms> added_synonyms(const Synonyms& current, const SavedIndex::Commands& commands) {
+    Synonyms added;
+    for (const std::vector<Bytes>& command : commands) {
+        if (command[0] != kSynonymCommand) continue;
+        for (const Bytes word : std::span{command}.subspan(3)) added[std::string{word}].emplace_back(command[2]);
+    }
+    for (const auto& [word, groups] : current) {
+        std::vector<std::string>& next = added[word];
+        const auto ends = std::ranges::mismatch(groups, next);
+        if (ends.in1 != groups.end()) return std::nullopt;
+        next.erase(next.begin(), ends.in2);
+    }
+    return added;
+}
+
+// Without its records, a definition is merely unversioned.
+void load_records(SharedDefinitions& shared, Bytes value) {
+    if (const Result<DefinitionRecords> records = decode_records(value))
+        shared.load(*records);
+    else
+        log_warning("Ignoring the versions of the saved search definitions: {}", records.error().text());
 }
 
 }  // namespace
@@ -191,6 +222,20 @@ std::vector<std::string> save_definitions(const Keyspace& keyspace) {
     return values;
 }
 
+std::string save_records(const Keyspace& keyspace) {
+    std::string value;
+    if (const SharedDefinitions* const shared = SharedDefinitions::of(keyspace)) {
+        for (const auto& [key, record] : shared->table().all()) append_record(value, record);
+    }
+    return value;
+}
+
+std::string save_index(const Catalog& catalog, const Database& db, Bytes name) {
+    if (catalog.indexes(db).contains(name)) return encode_index(*catalog.find(db, name), {});
+    const UnsupportedIndexes::Kept* const kept = catalog.unsupported().find(db, name);
+    return kept == nullptr ? std::string{} : make_envelope(kept->version, db, name) + kept->body;
+}
+
 Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes)> emit) {
     std::vector<GraphToSave> graphs;
     for (const std::shared_ptr<Index>& index : keyspace.search->all()) {
@@ -205,6 +250,11 @@ Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes)> emit) {
 Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value) {
     if (keyspace.search == nullptr) return {};
     Catalog& catalog = *keyspace.search;
+    if (catalog.shared != nullptr) catalog.shared->expect_unversioned();
+    if (name == kRecordsField) {
+        if (catalog.shared != nullptr) load_records(*catalog.shared, value);
+        return {};
+    }
     SavedIndex saved = SavedIndex::parse(value);
     if (saved.db >= static_cast<std::uint32_t>(keyspace.count())) {
         if (name == kGraphField) return {};
@@ -226,13 +276,31 @@ Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value) {
         return {};
     }
     if (index != nullptr) catalog.drop(*index);
-    const Status created = create_saved_index(catalog, db, saved);
-    if (created) return {};
+    create_or_keep_index(catalog, db, saved, /*scans=*/true);
+    return {};
+}
+
+void create_or_keep_index(Catalog& catalog, const Database& db, const SavedIndex& saved, bool scans) {
+    const Status created = create_saved_index(catalog, db, saved, scans);
+    if (created) return;
     const std::string reason{created.error().text()};
     log_warning("The search index {} of database {} cannot be used: {}. Its definition is kept until FT.DROPINDEX",
                 user_data(keel::quoted(saved.name)), saved.db, user_data(reason));
     catalog.unsupported().add(db, saved.name, {saved.version, std::string{saved.body}, reason});
-    return {};
+}
+
+bool extend_index(Index& index, const SavedIndex& saved, bool scans) {
+    const Result<SavedIndex::Commands> commands = saved.commands();
+    if (!commands) return false;
+    Result<DefinitionRequest> request = parse_create(std::span{commands->front()}.subspan(1));
+    const std::optional<Synonyms> synonyms = added_synonyms(index.synonyms(), *commands);
+    if (!request || !synonyms || !only_adds_fields(index.definition(), request->definition)) return false;
+    if (request->definition.fields.size() != index.definition().fields.size())
+        index.extend(std::move(request->definition), scans);
+    for (const auto& [word, groups] : *synonyms) {
+        for (const Bytes group : groups) index.add_synonyms(group, std::array{Bytes{word}}, scans);
+    }
+    return true;
 }
 
 }  // namespace keel::search

@@ -7,6 +7,7 @@
 //     keel-index         | envelope | command | command | ... |             a command: count u32, that many texts
 //     keel-index-graph   | envelope | field u32 | links |                   index/saved_links.h
 //     keel-dictionary    | envelope | command |                             one FT.DICTADD
+//     keel-index-records | record | record | ... |                          of a cluster: versions/definition_record.h
 //
 // Invariants:
 //   1. Equal definitions, aliases and synonyms give equal bytes. Digests rely on that.
@@ -29,14 +30,16 @@ class Keyspace;
 namespace keel::search {
 
 class Catalog;
+class Index;
 
 inline constexpr Bytes kIndexField = "keel-index";
 inline constexpr Bytes kGraphField = "keel-index-graph";
+inline constexpr Bytes kRecordsField = "keel-index-records";
 inline constexpr Bytes kDictionaryField = "keel-dictionary";
 inline constexpr Bytes kDictionaryCommand = "FT.DICTADD";
 
 [[nodiscard]] inline bool is_index_field(Bytes name) {
-    return name == kIndexField || name == kGraphField || name == kDictionaryField;
+    return name == kIndexField || name == kGraphField || name == kDictionaryField || name == kRecordsField;
 }
 
 // A view of the value of either field.
@@ -63,10 +66,18 @@ struct SavedIndex {
 // The values of kDictionaryField.
 [[nodiscard]] std::vector<std::string> save_dictionaries(const Keyspace& keyspace);
 void load_dictionary(Catalog& catalog, const Database& db, const SavedIndex& saved);
+// The value of kRecordsField, or an empty text.
+[[nodiscard]] std::string save_records(const Keyspace& keyspace);
+// A value of kIndexField without the aliases. Empty if there is no such index.
+[[nodiscard]] std::string save_index(const Catalog& catalog, const Database& db, Bytes name);
 // Emits one value of kGraphField in each step, for the indexes that exist now. They may change between the steps.
 Steps save_graphs(const Keyspace& keyspace, std::function<void(Bytes value)> emit);
 
 // Requires is_index_field(). A definition replaces the index of its name. Fails only if the database does not exist.
 Status load_index_field(Keyspace& keyspace, Bytes name, Bytes value);
+// No index may have its name.
+void create_or_keep_index(Catalog& catalog, const Database& db, const SavedIndex& saved, bool scans);
+// Adds the fields and synonyms that the index lacks. Returns false, and changes nothing, if it differs in any other way.
+[[nodiscard]] bool extend_index(Index& index, const SavedIndex& saved, bool scans);
 
 }  // namespace keel::search

@@ -130,6 +130,8 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
             plan.facts.emplace_back(search::kIndexField, std::move(definition));
             plan.has_indexes = true;
         }
+        if (std::string records = search::save_records(content.keyspace); !records.empty())
+            plan.facts.emplace_back(search::kRecordsField, std::move(records));
         for (std::string& dictionary : search::save_dictionaries(content.keyspace))
             plan.facts.emplace_back(search::kDictionaryField, std::move(dictionary));
     }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cluster/profile_gossip.h"
+#include "datatypes/search/shared_definitions.h"
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
@@ -21,7 +22,13 @@ void ShardSettings::publish_profile() {
     const bool has_replica = std::ranges::any_of(deps_.replicator.node().replicas().all(), [](const auto& replica) {
         return replica->is_online() && !replica->is_only_snapshot;
     });
-    const std::string state = profile::encode({{"online-replica", profile::yes_or_no(has_replica)}});
+    std::string state = profile::encode({{"online-replica", profile::yes_or_no(has_replica)}});
+    // It must be the last setting (server/search/definition_sync.cpp).
+    const std::uint64_t digest = search::SharedDefinitions::of(deps_.keyspace)->table().digest();
+    if (digest != 0 && !rules_.nodes().self().is_replica) {
+        const profile::Setting setting{profile::Kind::allowed, {std::to_string(digest)}};
+        state += ";" + profile::encode({{std::string{search::kDigestSetting}, setting}});
+    }
     cluster::set_profile(rules_.handover().context().nodes.self(), deps_.settings_comparison.refresh() + ";" + state);
 }
 

@@ -19,6 +19,7 @@
 #include "server/metrics/metric_sink.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
+#include "server/search/definition_sync.h"
 #include "server/session/pause.h"
 #include "server/session/session.h"
 #include "server/storage/append_log.h"
@@ -30,12 +31,17 @@ SearchService::SearchService(const ReplicationDependencies& deps, LazyFree& lazy
     : deps_(deps),
       limit_(limit),
       catalog_(std::make_unique<search::Catalog>(deps.keyspace, lazy_free)),
+      shared_(std::make_unique<search::SharedDefinitions>(deps.keyspace)),
       pacer_(deps.clock, deps.settings.debug.slice_delay_us) {
     catalog_->memory_state = [this] { return memory_state(); };
     catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
 }
 
 SearchService::~SearchService() = default;
+
+void SearchService::join_cluster(const ClusterDependencies& deps, FanoutService& fanout) {
+    sync_ = std::make_unique<DefinitionSync>(deps, fanout, *shared_);
+}
 
 bool SearchService::has_work() const { return catalog_->has_work(); }
 std::size_t SearchService::uncounted_bytes() const { return catalog_->uncounted_bytes(); }
@@ -55,6 +61,7 @@ void SearchService::report(MetricSink& out) const {
     out.field("search_query_timeouts", catalog_->counters.timeouts);
     out.field("search_query_restarts", catalog_->counters.restarts);
     out.field("search_unsupported_indexes", unsupported_count());
+    if (sync_ != nullptr) sync_->report(out);
 }
 
 // ---- Builds
@@ -97,6 +104,7 @@ void SearchService::cron() {
     constexpr std::int64_t kIntervalUs = 500'000;
     constexpr std::int64_t kSliceUs = 1000;
     if (deps_.role.is_replica || deps_.loading.active()) primary_since_ms_ = deps_.keyspace.now();
+    if (sync_ != nullptr) sync_->cron(may_write());
     if (catalog_->is_empty() || deps_.loading.active()) return;
     const std::int64_t now_us = deps_.clock.steady_us();
     catalog_->cursors.close_expired(now_us);
@@ -112,9 +120,12 @@ void SearchService::cron() {
 }
 
 bool SearchService::may_delete() const {
-    if (deps_.role.is_replica || deps_.pause.active() || deps_.settings.process.import_mode) return false;
-    if (!deps_.keyspace.active_expire || deps_.keyspace.views.is_buffer_full || deps_.migrations.has_locks())
-        return false;
+    if (sync_ != nullptr || deps_.settings.process.import_mode || !may_write()) return false;
+    return deps_.keyspace.active_expire && !deps_.keyspace.views.is_buffer_full && !deps_.migrations.has_locks();
+}
+
+bool SearchService::may_write() const {
+    if (deps_.role.is_replica || deps_.pause.active()) return false;
     return deps_.append_log.refusal() == nullptr &&
            (!deps_.replicator.restricts() || deps_.replicator.refusal_of_writes() == nullptr);
 }
@@ -135,7 +146,8 @@ void SearchService::drop_if_idle(search::Index& index) {
     log_notice("Dropping the temporary index {} of database {} and deleting {} documents: it was not used for {} s",
                user_data(keel::quoted(definition.name)), index.db().index(), documents->size(),
                definition.idle_seconds);
-    search::drop_with_documents(deps_.keyspace, deps_.effects, index, *documents);
+    search::drop_index(deps_.keyspace, deps_.effects, index);
+    search::delete_documents(deps_.keyspace.db(index.db().index()), deps_.effects, *documents, /*by_slot=*/false);
     deps_.executor.drain_effects();
 }
 

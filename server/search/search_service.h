@@ -6,7 +6,7 @@
 //   1. Nothing runs while data is loading.
 //   2. A build pauses above maxmemory, except on a replica that ignores that limit.
 //   3. Only a primary that accepts writes drops an idle index. It has been the primary for the whole idle time, because a
-//      replica does not see the queries of its primary.
+//      replica does not see the queries of its primary. In a cluster, no index is dropped that way.
 //
 // Not here: the slices of queries (server/request/sliced_replies.h), and snapshots (datatypes/search/saved_indexes.h).
 #pragma once
@@ -19,14 +19,18 @@
 
 namespace keel {
 
+class DefinitionSync;
+class FanoutService;
 class LazyFree;
 class MemoryLimit;
 class MetricSink;
+struct ClusterDependencies;
 struct ReplicationDependencies;
 
 namespace search {
 class Catalog;
 class Index;
+class SharedDefinitions;
 enum class MemoryState : std::uint8_t;
 }  // namespace search
 
@@ -34,6 +38,9 @@ class SearchService {
   public:
     SearchService(const ReplicationDependencies& deps, LazyFree& lazy_free, const MemoryLimit& limit);
     ~SearchService();
+
+    // At startup, in cluster mode.
+    void join_cluster(const ClusterDependencies& deps, FanoutService& fanout);
 
     [[nodiscard]] bool has_work() const;
     [[nodiscard]] std::size_t uncounted_bytes() const;
@@ -49,6 +56,7 @@ class SearchService {
 
   private:
     [[nodiscard]] search::MemoryState memory_state() const;
+    [[nodiscard]] bool may_write() const;
     [[nodiscard]] bool may_delete() const;
     void drop_if_idle(search::Index& index);
     void warn_of_replicas();
@@ -56,6 +64,8 @@ class SearchService {
     const ReplicationDependencies& deps_;
     const MemoryLimit& limit_;
     const std::unique_ptr<search::Catalog> catalog_;
+    const std::unique_ptr<search::SharedDefinitions> shared_;
+    std::unique_ptr<DefinitionSync> sync_;  // null outside cluster mode
     SlicePacer pacer_;
     bool is_waiting_ = false;  // the last step could do nothing
     bool has_eviction_failed_ = false;

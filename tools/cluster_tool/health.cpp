@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -35,7 +36,34 @@ Status add_node_problems(const Member& member, std::vector<std::string>& problem
     return {};
 }
 
+// A node that cannot be read is reported elsewhere.
+void add_definition_problems(const Cluster& cluster, std::vector<std::string>& problems) {
+    const auto reference = std::ranges::find_if(
+        cluster.members(), [](const Member& member) { return member.is_reachable() && member.slots.any(); });
+    if (reference == cluster.members().end()) return;
+    for (const Member& member : cluster.members()) {
+        if (!member.is_reachable() || member.is_replica || member.id == reference->id) continue;
+        const Result<std::string> difference = compare_search_definitions(*reference->peer, *member.peer);
+        if (difference && !difference->empty()) problems.push_back(*difference);
+    }
+}
+
 }  // namespace
+
+Result<std::string> compare_search_definitions(Peer& reference, Peer& other) {
+    constexpr Bytes kDigest = "search_definitions_digest";
+    constexpr Bytes kIndexes = "search_number_of_indexes";
+    KEEL_TRY(const client::InfoFields expected, reference.info("search"));
+    KEEL_TRY(const client::InfoFields found, other.info("search"));
+    // Other servers and older releases have no digest.
+    const bool has_digests = !expected.text(kDigest).empty() && !found.text(kDigest).empty();
+    if (has_digests ? expected.text(kDigest) == found.text(kDigest)
+                    : expected.number(kIndexes) == found.number(kIndexes))
+        return std::string{};
+    return fmt::format("node {} has other search definitions than {} (indexes: {} and {}){}", other.name(),
+                       reference.name(), found.number(kIndexes), expected.number(kIndexes),
+                       found.number("search_definition_failing_peers") > 0 ? "; its log has the cause" : "");
+}
 
 std::vector<std::string> find_problems(const Cluster& cluster) {
     std::vector<std::string> problems;
@@ -46,6 +74,7 @@ std::vector<std::string> find_problems(const Cluster& cluster) {
     for (const Member& member : cluster.members()) {
         if (const Status read = add_node_problems(member, problems); !read) problems.emplace_back(read.error().text());
     }
+    add_definition_problems(cluster, problems);
     for (std::string& mismatch : find_mismatches(cluster, Severity::problem)) problems.push_back(std::move(mismatch));
     return problems;
 }

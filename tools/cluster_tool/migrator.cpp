@@ -7,6 +7,7 @@
 #include <set>
 #include <thread>
 
+#include "tools/cluster_tool/health.h"
 #include "tools/cluster_tool/migration_job.h"
 #include "tools/cluster_tool/preflight.h"
 #include "tools/cluster_tool/protection.h"
@@ -146,6 +147,8 @@ class Migrator {
             const Move part{move.source, move.target, next_batch(left)};
             KEEL_TRY(check_free_memory(target, load_.sum(Metric::memory, part.slots)));
             KEEL_TRY(check_protection(cluster_, part, allows_weaker_));
+            KEEL_TRY(wait_for("the search definitions", cluster_.timeout_s(),
+                              [&] { return compare_search_definitions(source, target); }));
             Batch batch{source, target, part, cluster_.timeout_s()};
             KEEL_TRY(const MigrationJob job, batch.run());
             left &= ~part.slots;

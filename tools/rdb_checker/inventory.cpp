@@ -111,6 +111,7 @@ Status Inventory::add_library(Bytes code) {
 }
 
 void Inventory::on_index_field(Bytes name, Bytes value) {
+    if (name == search::kRecordsField) return;
     const search::SavedIndex index = search::SavedIndex::parse(value);
     indexes_[{index.db, std::string{index.name}}] += name == search::kGraphField ? value.size() : 0;
 }

@@ -5,6 +5,7 @@
 #include "datatypes/command/request_budget.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/search/commands/commands.h"
+#include "datatypes/search/commands/definition_change.h"
 
 namespace keel::search {
 
@@ -164,6 +165,7 @@ int default_dialect(const Context& cx) {
 void add_commands(Registry& registry) {
     registry.add(kIndexCommands);
     registry.add(kDropCommands);
+    registry.add(kRecordCommands);
     registry.add(kDocumentCommands);
     registry.add(kSearchCommands);
     registry.add(kAggregateCommands);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// FT.DROPINDEX. As in Redis, the documents of a TEMPORARY index are deleted even without DD.
+// FT.DROPINDEX and FT.DROP. As in Redis, the documents of a TEMPORARY index are deleted even without DD, but not in a cluster.
+#include "datatypes/command/fanout.h"
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/commands/definition_change.h"
 #include "datatypes/search/indexed_keys.h"
@@ -9,40 +10,78 @@ namespace keel::search {
 
 namespace {
 
-// Its prefixes are unknown, so the user needs all keys.
-Status drop_unsupported(Context& cx, Bytes name) {
-    KEEL_TRY(cx.key_access().require_prefix("", Use::read));
-    cx.keyspace.search->unsupported().remove(cx.db(), name);
-    return reply_changed(cx);
+enum class DropMode : std::uint8_t { keep_documents, delete_if_temporary, delete_documents };
+
+// The prefixes of an unsupported index are unknown, so the user needs all keys.
+Status check_drop(const Context& cx, bool deletes) {
+    const Catalog& catalog = *cx.keyspace.search;
+    const Bytes name = cx.args.words()[1];
+    if (catalog.unsupported().find(cx.db(), name) != nullptr) return cx.key_access().require_prefix("", Use::read);
+    const std::shared_ptr<Index> index = catalog.find(cx.db(), name);
+    if (index == nullptr || !deletes) return {};
+    KEEL_TRY(require_access(cx, index->definition(), Use::rm | Use::erase));
+    return check_deletable(*index, cx.settings);
 }
 
-Status ft_dropindex(Context& cx) {
-    KEEL_TRY(const Catalog* const catalog, catalog_of(cx));
-    const Bytes name = cx.args.peek();
-    const Result<std::shared_ptr<Index>> found = next_index(cx);
-    const bool has_dd = cx.args.accept("DD");
-    const bool keeps_documents = !has_dd && cx.args.accept("_FORCEKEEPDOCS");
-    cx.args.accept("");  // older versions of redis-py send it in place of DD
-    KEEL_TRY(cx.args.done());
-    if (!has_dd && catalog->unsupported().find(cx.db(), name) != nullptr) return drop_unsupported(cx, name);
-    if (!found) return found.error();
+Status erase_selected_documents(Context& cx) {
+    KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
+    KEEL_TRY(check_drop(cx, /*deletes=*/true));
+    KEEL_TRY(const SelectedKeys keys, select_keys(cx));
+    KEEL_TRY(std::vector<std::string> documents, list_documents(cx.keyspace, *index));
+    // A key that the source of a migration has deleted must not survive as a copy on the target.
+    if (keys != nullptr) std::erase_if(documents, [&keys](Bytes key) { return !keys->slots[slot_of(key)]; });
+    delete_documents(cx.db(), cx.effects, documents, /*by_slot=*/true);
+    return {};
+}
 
-    Index& index = **found;
-    Status deletable = check_deletable(index, cx.settings);
-    std::vector<std::string> documents;
-    if (has_dd || (index.definition().idle_seconds != 0 && !keeps_documents && !cx.args.logged() && deletable)) {
-        KEEL_TRY(require_access(cx, index.definition(), Use::rm | Use::erase));
-        KEEL_TRY(std::move(deletable));
-        KEEL_TRY(documents, list_documents(cx.keyspace, index));
+Status drop_locally(Context& cx, DropMode mode) {
+    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
+    bool deletes = mode == DropMode::delete_documents && shard_request(cx) == nullptr;  // a shard has already erased
+    if (!deletes && catalog->unsupported().find(cx.db(), cx.args.peek()) != nullptr) {
+        KEEL_TRY(check_drop(cx, deletes));
+        catalog->unsupported().remove(cx.db(), cx.args.peek());
+        return reply_changed(cx);
     }
-    drop_with_documents(cx.keyspace, cx.effects, index, documents);
+    KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
+    if (mode == DropMode::delete_if_temporary && index->definition().idle_seconds != 0)
+        deletes = cx.shards == nullptr && !cx.args.logged() && check_deletable(*index, cx.settings).has_value();
+    std::vector<std::string> documents;
+    if (deletes) {
+        KEEL_TRY(check_drop(cx, deletes));
+        KEEL_TRY(documents, list_documents(cx.keyspace, *index));
+    }
+    drop_index(cx.keyspace, cx.effects, *index);
+    delete_documents(cx.db(), cx.effects, documents, /*by_slot=*/cx.shards != nullptr);
     cx.reply().ok();
     return {};
 }
 
+// `options` has been read up to the end of the mode.
+Status drop_everywhere(Context& cx, Args options, DropMode mode) {
+    options.accept("");  // older versions of redis-py send it in place of the option
+    KEEL_TRY(options.done());
+    const bool deletes = mode == DropMode::delete_documents;
+    return run_definition_change(cx, {.apply = [mode](Context& local) { return drop_locally(local, mode); },
+                                      .check = [deletes](Context& local) { return check_drop(local, deletes); },
+                                      .erase = deletes ? erase_selected_documents : nullptr});
+}
+
+Status ft_dropindex(Context& cx) {
+    Args options{cx.args.words(), 2};
+    if (options.accept("DD")) return drop_everywhere(cx, options, DropMode::delete_documents);
+    const bool keeps = options.accept("_FORCEKEEPDOCS");
+    return drop_everywhere(cx, options, keeps ? DropMode::keep_documents : DropMode::delete_if_temporary);
+}
+
+Status ft_drop(Context& cx) {
+    Args options{cx.args.words(), 2};
+    const bool keeps = options.accept("KEEPDOCS") || options.accept("_FORCEKEEPDOCS");
+    return drop_everywhere(cx, options, keeps ? DropMode::keep_documents : DropMode::delete_documents);
+}
+
 constexpr CommandSpec kDropSpecs[] = {
     {.name = "ft.dropindex",
-     .run = change_definition<ft_dropindex>,
+     .run = ft_dropindex,
      .arity = at_least(2),
      .flags = Flag::write | Flag::touches_arbitrary_keys | Flag::uses_index,
      .categories = Category::search | Category::dangerous,
@@ -51,6 +90,18 @@ constexpr CommandSpec kDropSpecs[] = {
      .complexity = "O(1), or O(N) with DD, where N is the number of documents",
      .summary = "Removes an index, and its documents with DD or if it is temporary.",
      .syntax = "index [DD]"},
+    {.name = "ft.drop",
+     .run = ft_drop,
+     .arity = at_least(2),
+     .flags = Flag::write | Flag::touches_arbitrary_keys | Flag::uses_index,
+     .categories = Category::search | Category::dangerous,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(N) where N is the number of documents, or O(1) with KEEPDOCS",
+     .summary = "Removes an index and its documents.",
+     .syntax = "index [KEEPDOCS]",
+     .deprecated_since = "8.0.0",
+     .replaced_by = "`FT.DROPINDEX`"},
 };
 
 }  // namespace

@@ -3,7 +3,6 @@
 // The commands that define and describe indexes, aliases and synonyms.
 //
 // A writable replica can have definitions of its own. Those of its primary replace them.
-#include "conf/settings/cluster.h"
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/commands/definition_change.h"
 #include "datatypes/search/replies/info_reply.h"
@@ -16,6 +15,7 @@ namespace {
 constexpr ErrorText kIndexExists{"Index already exists"};
 constexpr ErrorText kTemporarySkipsScan{
     "ERR TEMPORARY cannot be used with SKIPINITIALSCAN: after a restart, the index would delete the skipped keys"};
+constexpr ErrorText kTemporaryInCluster{"ERR TEMPORARY is not supported in cluster mode"};
 constexpr ErrorText kMayNotDrop{"NOPERM TEMPORARY needs the permissions of FT.DROPINDEX DD"};
 constexpr ErrorText kAliasExists{"Alias already exists"};
 constexpr ErrorText kAliasIsIndex{"Alias conflicts with an existing index name"};
@@ -45,10 +45,8 @@ Status require_drop_access(const Context& cx, const Definition& definition) {
     return require_access(drop, definition, Use::change) ? Status{} : kMayNotDrop;
 }
 
-Status ft_create(Context& cx) {
+Status create_locally(Context& cx, DefinitionRequest request) {
     KEEL_TRY(Catalog* const catalog, catalog_of(cx));
-    KEEL_TRY(DefinitionRequest request, parse_create(cx.args.rest()));
-    KEEL_TRY(require_access(cx, request.definition));
     if (request.definition.idle_seconds != 0) {
         if (request.skips_scan) return kTemporarySkipsScan;
         KEEL_TRY(require_drop_access(cx, request.definition));
@@ -60,6 +58,14 @@ Status ft_create(Context& cx) {
     }
     catalog->create(cx.db(), std::move(request.definition), !request.skips_scan);
     return reply_changed(cx);
+}
+
+Status ft_create(Context& cx) {
+    KEEL_TRY(const DefinitionRequest request, parse_create(cx.args.words().subspan(1)));
+    KEEL_TRY(require_access(cx, request.definition));
+    if (request.definition.idle_seconds != 0 && cx.shards != nullptr && !cx.args.logged()) return kTemporaryInCluster;
+    return run_definition_change(cx, {.apply = [&request](Context& local) { return create_locally(local, request); },
+                                      .skips_scan = request.skips_scan});
 }
 
 Status ft_alter(Context& cx) {
@@ -132,11 +138,18 @@ Status ft_syndump(Context& cx) {
     return {};
 }
 
+// For a command whose argument at this position may be SKIPINITIALSCAN.
+template <Handler::Plain kHandler, std::size_t kPosition>
+Status change_and_scan(Context& cx) {
+    const bool skips_scan = equal_nocase(cx.args.words()[kPosition], "skipinitialscan");
+    return run_definition_change(cx, {.apply = kHandler, .skips_scan = skips_scan});
+}
+
 constexpr Bytes kScanComplexity = "O(1), then O(N) in the background, where N is the number of keys";
 
 constexpr CommandSpec kIndexSpecs[] = {
     {.name = "ft.create",
-     .run = change_definition<ft_create>,
+     .run = ft_create,
      .arity = at_least(5),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -149,7 +162,7 @@ constexpr CommandSpec kIndexSpecs[] = {
                "payload-field] [MAXTEXTFIELDS] [TEMPORARY seconds:integer] [NOOFFSETS] [NOHL] [NOFIELDS] [NOFREQS] "
                "[STOPWORDS count:integer [word [word ...]]] [SKIPINITIALSCAN] SCHEMA field type [option [option ...]]"},
     {.name = "ft.alter",
-     .run = change_definition<ft_alter>,
+     .run = change_and_scan<ft_alter, 2>,
      .arity = at_least(6),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -178,7 +191,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .complexity = "O(N) where N is the number of indexes",
      .summary = "Returns the names of the indexes of the database."},
     {.name = "ft.aliasadd",
-     .run = change_definition<ft_aliasadd>,
+     .run = change_definition<ft_aliasadd, 2>,
      .arity = exactly(3),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -188,7 +201,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .summary = "Adds an alias for an index.",
      .syntax = "alias index"},
     {.name = "ft.aliasupdate",
-     .run = change_definition<ft_aliasupdate>,
+     .run = change_definition<ft_aliasupdate, 2>,
      .arity = exactly(3),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -208,7 +221,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .summary = "Removes an alias.",
      .syntax = "alias"},
     {.name = "ft.synupdate",
-     .run = change_definition<ft_synupdate>,
+     .run = change_and_scan<ft_synupdate, 3>,
      .arity = at_least(4),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,

@@ -19,6 +19,8 @@
 
 namespace keel::search {
 
+class SharedDefinitions;
+
 // With respect to maxmemory.
 enum class MemoryState : std::uint8_t { available, being_freed, exhausted };
 
@@ -79,6 +81,7 @@ class Catalog final : private KeyObserver {
     Progress step();
 
     std::function<MemoryState()> memory_state = [] { return MemoryState::available; };
+    SharedDefinitions* shared = nullptr;  // null in unit tests
     Counters counters;
     Cursors cursors;
     SpellingDictionaries dictionaries;

@@ -28,6 +28,13 @@ inline constexpr Metric kSearch[] = {
     counter("search_query_restarts", "keel_search_query_restarts_total"),
     describe("Loaded definitions that this server cannot use. They are saved again; the log has the reasons"),
     gauge("search_unsupported_indexes", "keel_search_unsupported_indexes"),
+    describe("In a cluster: a hash of all definitions and their versions. Primaries that agree have the same"),
+    info_only("search_definitions_digest"),
+    describe("In a cluster: the names of dropped indexes, aliases and dictionaries that this node stores"),
+    gauge("search_definition_tombstones", "keel_search_definition_tombstones"),
+    describe("In a cluster: primaries that announce other definitions; those of them from which a request has failed"),
+    gauge("search_definition_differing_peers", "keel_search_definition_differing_peers"),
+    gauge("search_definition_failing_peers", "keel_search_definition_failing_peers"),
     describe("Queries that are running in slices or waiting for an index"),
     gauge("search_running_queries", "keel_search_running_queries"),
 };

@@ -125,6 +125,7 @@ StreamItem StreamScanner::classify() {
     if (is("replconf") || is("publish") || is("spublish")) return {Kind::transient};
     if (is("flushall")) return {Kind::flushall};
     if (is("flushdb")) return {Kind::flushdb};
+    if (is("ft._merge")) return {.kind = Kind::write, .has_search_definitions = true};
     if (is("cluster")) return classify_cluster_command(second);
     return {.kind = Kind::write, .is_migration = is("restore-asking") || is("trimslots")};
 }

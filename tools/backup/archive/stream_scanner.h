@@ -33,6 +33,7 @@ struct StreamItem {
     std::int64_t number = 0;        // the time or the database
     std::int64_t stream_bytes = 0;  // by how much it advances the replication offset
     bool is_migration = false;
+    bool has_search_definitions = false;  // of a cluster
 
     [[nodiscard]] bool belongs_in_aof() const { return kind >= Kind::select; }
     [[nodiscard]] bool is_write() const { return kind >= Kind::write; }

@@ -36,8 +36,8 @@ Status extract_logs(Catalog& catalog, const ShardPlan& shard, std::int64_t datab
         KEEL_TRY(const Header log, logs.next());
         if (!filter && log.begin_offset > base.end_offset) break;
         if (!filter)
-            filter.emplace(out,
-                           LogFilter::Range{log.begin_offset, base.end_offset, database, shard.time, shard.offset});
+            filter.emplace(out, LogFilter::Range{log.begin_offset, base.end_offset, database, shard.time, shard.offset,
+                                                 shard.definitions_end});
         KEEL_TRY(logs.read_payload([&filter](Bytes piece) { return filter->write(piece); }));
         if (filter->has_reached_end()) return filter->flush();
         if (filter->offset() != log.end_offset) break;

@@ -32,7 +32,7 @@ Status LogFilter::end_item(const StreamItem& item) {
         is_past_time_ = true;
         return take_back(unit_begin_);
     }
-    if (!item.belongs_in_aof()) {
+    if (!item.belongs_in_aof() || (item.has_search_definitions && time_ >= range_.definitions_end)) {
         KEEL_TRY(take_back(item_begin_));
     }
     offset_ += item.stream_bytes;

@@ -23,6 +23,7 @@ class LogFilter {
         std::int64_t database;  // selected at base_offset
         UnixMs end_time;
         std::optional<std::int64_t> end_offset;  // replaces end_time
+        UnixMs definitions_end = INT64_MAX;      // as in ShardPlan
     };
 
     LogFilter(AppendFile& out, const Range& range);

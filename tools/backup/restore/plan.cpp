@@ -116,6 +116,7 @@ class RestorePlanner {
             auto shard = plan_at_offset(*found.timeline, found.flush.offset);
             if (!shard) return refuse(plan.description, describe_defects(*found.timeline), found.flush.time - 1);
             shard->flush = found.flush;
+            if (found.flush.time > first.time) shard->definitions_end = first.time;
             if (!plan.is_cluster) plan.shards.push_back(*shard);
             // A shard keeps the writes up to its own flush, unless its slots may have changed in between.
             shard->slots = found.slots;

@@ -18,6 +18,8 @@ struct ShardPlan {
     std::optional<std::int64_t> offset{};  // replaces `time`
     SlotMap slots{};
     std::optional<Flush> flush{};  // which follows at `offset`
+    // Search definitions from this time on are left out, because the flush of another shard has dropped the indexes.
+    UnixMs definitions_end = INT64_MAX;
 };
 
 struct Plan {

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Keeps the Catalog and the versioned records of a cluster equal (docs/internals/index-definitions.md).
+//
+//     a handler changes the catalog ─ record_changes ─> table ─> other primaries, replicas and files
+//                           catalog <─ merge, replay ── records from those
+//
+//     the body of an index        its value in a snapshot (saved_indexes.h), without aliases
+//     the body of an alias        "counter node name" of the index, so it never applies to a later index of that name
+//     the body of a dictionary    its words, as a RESP array
+//
+// Invariants:
+//   1. Applying a record never deletes a key.
+//   2. When a database is emptied, its records are forgotten. Only flush() leaves tombstones.
+//   3. A standalone server creates no records, but can load and replay them.
+#pragma once
+
+#include <functional>
+
+#include "datatypes/keyspace/key_observer.h"
+#include "datatypes/search/versions/definition_table.h"
+
+namespace keel {
+class Effects;
+class Keyspace;
+struct Context;
+}  // namespace keel
+
+namespace keel::search {
+
+class Catalog;
+
+inline constexpr Bytes kMergeCommand = "FT._MERGE";
+// The name of the table's digest in a node's profile.
+inline constexpr Bytes kDigestSetting = "search-definitions";
+
+class SharedDefinitions final : private KeyObserver {
+  public:
+    // Sets Catalog::shared.
+    explicit SharedDefinitions(Keyspace& keyspace);
+    ~SharedDefinitions();
+    SharedDefinitions(const SharedDefinitions&) = delete;
+    SharedDefinitions& operator=(const SharedDefinitions&) = delete;
+
+    // Null in a program without search.
+    [[nodiscard]] static SharedDefinitions* of(const Keyspace& keyspace);
+    [[nodiscard]] const DefinitionTable& table() const { return table_; }
+
+    // A file or a replication stream may have changed the catalog without records.
+    void expect_unversioned() { has_unversioned_ = true; }
+    // From a snapshot, which has the definitions as well.
+    void load(const DefinitionRecords& records);
+    // From the AOF or the primary.
+    void replay(const DefinitionRecords& records);
+
+    // ---- On a primary of a cluster. adopt_unversioned() must precede the others.
+
+    // Gives such changes the lowest possible versions, which are the same on all nodes.
+    void adopt_unversioned();
+    // With the indexes that their aliases point to.
+    [[nodiscard]] DefinitionRecords records_of(std::span<const DefinitionKey> keys) const;
+    // Gives a new version to each of them that a handler has changed.
+    void record_changes(std::span<const DefinitionKey> keys, bool skips_scan);
+    // Applies and propagates the records that are newer.
+    void merge(DefinitionRecords records, Effects& effects);
+    // A client's flush, whose keys `clear` deletes. -1: all databases.
+    void flush(Context& cx, int db, bool has_slots, const std::function<void()>& clear);
+
+    std::function<std::string()> node_id;
+
+  private:
+    void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
+                      ChangeCause /*cause*/) override {}
+    void on_reset(const Database& db) override;
+
+    void put(const DefinitionRecord& record);
+    void record_change(const DefinitionKey& key, const DefinitionVersion& version, bool skips_scan);
+    [[nodiscard]] std::string body_in_catalog(const DefinitionKey& key) const;
+    [[nodiscard]] std::string alias_body(int db, Bytes index) const;
+    [[nodiscard]] bool has_target(const DefinitionRecord& alias) const;
+    void apply_index(const DefinitionRecord& record);
+    void apply_alias(const DefinitionRecord& record);
+    void apply_dictionary(const DefinitionRecord& record);
+
+    Keyspace& keyspace_;
+    Catalog& catalog_;
+    DefinitionTable table_;
+    bool has_unversioned_ = true;
+    bool is_observing_ = false;
+};
+
+// To replicas and the AOF, as FT._MERGE.
+void propagate_records(const DefinitionRecords& records, Effects& effects);
+
+}  // namespace keel::search
