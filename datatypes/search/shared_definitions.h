@@ -67,6 +67,8 @@ class SharedDefinitions final : private KeyObserver {
     void flush(Context& cx, int db, bool has_slots, const std::function<void()>& clear);
 
     std::function<std::string()> node_id;
+    // The node has restarted without its data. A write would make its replicas appear to lag.
+    std::function<bool()> awaits_failover;
 
   private:
     void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,

@@ -35,6 +35,7 @@ DefinitionSync::DefinitionSync(const ClusterDependencies& deps, FanoutService& f
                                search::SharedDefinitions& shared)
     : deps_(deps), fanout_(fanout), shared_(shared) {
     shared.node_id = [&deps] { return deps.cluster->rules().nodes().self().id; };
+    shared.awaits_failover = [&deps] { return deps.cluster->rules().is_silent(); };
     fanout.run_flush = [&deps, &shared](Context& cx, int db, const std::function<void()>& clear) {
         shared.adopt_unversioned();
         shared.flush(cx, db, deps.cluster->rules().nodes().self().slot_count != 0, clear);
@@ -52,7 +53,7 @@ search::PullSchedule::Digests DefinitionSync::announced_digests() const {
 }
 
 void DefinitionSync::cron(bool may_write) {
-    const bool is_primary = deps_.cluster->is_primary() && !deps_.loading.active();
+    const bool is_primary = deps_.cluster->is_primary() && !deps_.loading.active() && !shared_.awaits_failover();
     if (is_primary)
         shared_.adopt_unversioned();
     else

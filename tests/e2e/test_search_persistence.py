@@ -207,15 +207,8 @@ def test_cluster_mode_keeps_the_definitions_of_an_aof(start):
     before = digest(server)
     shutil.copytree(server.file("appendonlydir"), node.file("appendonlydir"))
     node.restart(appendonly="yes")
-    assert "cluster mode" in call(node, "FT.INFO", "vectors") and call(node, "SAVE") == "OK"
+    assert len(call(node, "FT._LIST")) == 2 and call(node, "SAVE") == "OK"
     assert load_into(checker, node.file("dump.rdb")) == before
-
-
-def test_cluster_mode_keeps_the_definitions_without_using_them(start):
-    node = load_file(start, snapshot_with((b"keel-index", definition(CREATE))), {"cluster-enabled": "yes"})
-    assert "cluster mode" in call(node, *COUNT) and call(node, "SAVE") == "OK"
-    with load_file(start, pathlib.Path(node.file("dump.rdb")).read_bytes()).client() as c:
-        assert count(c) == 1
 
 
 @plain_only

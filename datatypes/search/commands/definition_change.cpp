@@ -211,6 +211,7 @@ Status run_definition_change(Context& cx, const DefinitionChange& change) {
     }
     const std::shared_ptr<ShardRequest> request = shard_request(cx);
     if (request != nullptr && !request->is_from_node()) return kUntrustedLink;
+    if (shared->awaits_failover()) return errors::kClusterDown;
     ShardChange shard{cx, change, *shared};
     return request == nullptr ? shard.apply() : shard.run_phase(request->payload());
 }
