@@ -28,6 +28,7 @@
 #include "server/http/metrics_port.h"
 #include "server/namespaces/change_feeds.h"
 #include "server/namespaces/namespace_limits.h"
+#include "server/net/tls_channel.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
