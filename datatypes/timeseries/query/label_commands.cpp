@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The queries that find series by their labels: TS.MGET, TS.MRANGE, TS.MREVRANGE, TS.QUERYINDEX and TS.QUERYLABELS.
-// They name no keys, so in cluster mode they cover the local shard.
+// They name no keys, so in cluster mode they cover the local shard, unless they fan out.
+#include "datatypes/timeseries/query/cluster_merge.h"
 #include "datatypes/timeseries/query/commands.h"
 #include "datatypes/timeseries/query/grouping.h"
 #include "datatypes/timeseries/query/range_scan.h"
@@ -83,32 +84,37 @@ Steps write_distinct_labels(Query& query) {
     }
 }
 
+struct LabelQuery {
+    QueryOptions options;
+    ReplyKind kind;
+    Query::Body body;
+};
+
 ReplyKind kind_by_series(const Context& cx) { return cx.reply().protocol() == 3 ? ReplyKind::map : ReplyKind::array; }
 
-Status ts_mget(Context& cx) {
+Result<LabelQuery> parse_mget(Context& cx) {
     KEEL_TRY(QueryOptions options, parse_query(cx.args, {.has_filter = true}));
-    return Query::run(cx, std::move(options), kind_by_series(cx),
-                      [](Query& query) { return for_each_match(query, Unreadable::fails, write_last_sample); });
+    return LabelQuery{std::move(options), kind_by_series(cx),
+                      [](Query& query) { return for_each_match(query, Unreadable::fails, write_last_sample); }};
 }
 
 template <Direction kDirection>
-Status ts_mrange(Context& cx) {
+Result<LabelQuery> parse_mrange(Context& cx) {
     KEEL_TRY(QueryOptions options, parse_query(cx.args, {.has_range = true, .has_filter = true}));
     options.direction = kDirection;
-    return Query::run(cx, std::move(options), kind_by_series(cx), [](Query& query) {
-        if (query.options.reducer) return write_groups(query);
-        return for_each_match(query, Unreadable::fails, write_series_range);
-    });
+    if (options.reducer) return LabelQuery{std::move(options), kind_by_series(cx), write_groups};
+    return LabelQuery{std::move(options), kind_by_series(cx),
+                      [](Query& query) { return for_each_match(query, Unreadable::fails, write_series_range); }};
 }
 
-Status ts_queryindex(Context& cx) {
+Result<LabelQuery> parse_queryindex(Context& cx) {
     QueryOptions options;
     KEEL_TRY(options.filter, LabelFilter::parse(cx.args.rest()));
-    return Query::run(cx, std::move(options), ReplyKind::set,
-                      [](Query& query) { return for_each_match(query, Unreadable::is_skipped, write_series_key); });
+    return LabelQuery{std::move(options), ReplyKind::set,
+                      [](Query& query) { return for_each_match(query, Unreadable::is_skipped, write_series_key); }};
 }
 
-Status ts_querylabels(Context& cx) {
+Result<LabelQuery> parse_querylabels(Context& cx) {
     QueryOptions options;
     if (cx.args.accept("VALUES"))
         options.selected_labels.emplace_back(cx.args.next<Bytes>());
@@ -118,7 +124,37 @@ Status ts_querylabels(Context& cx) {
         KEEL_TRY(options.filter, LabelFilter::parse(cx.args.rest()));
     }
     KEEL_TRY(cx.args.done());
-    return Query::run(cx, std::move(options), ReplyKind::set, write_distinct_labels);
+    return LabelQuery{std::move(options), ReplyKind::set, write_distinct_labels};
+}
+
+using LabelQueryParser = Result<LabelQuery> (*)(Context&);
+
+Status coordinate_label_query(Context& cx, LabelQueryParser parse) {
+    KEEL_TRY(LabelQuery query, parse(cx));
+    if (query.kind == ReplyKind::set) return cx.shards->coordinate(cx, merge_names);
+    if (!query.options.reducer) return cx.shards->coordinate(cx, merge_series);
+    return cx.shards->coordinate(cx, [options = std::move(query.options)](Coordinator& coordinator) {
+        return merge_groups(coordinator, options);
+    });
+}
+
+Status run_label_query(Context& cx, LabelQueryParser parse) {
+    if (fans_out_queries(cx) && must_fan_out(cx)) return coordinate_label_query(cx, parse);
+    KEEL_TRY(LabelQuery query, parse(cx));
+    KEEL_TRY(query.options.selected_keys, select_keys(cx));
+    query.options.is_for_coordinator = shard_request(cx) != nullptr;
+    if (query.options.is_for_coordinator && query.options.reducer) query.kind = ReplyKind::array;
+    return Query::run(cx, std::move(query.options), query.kind, query.body);
+}
+
+template <LabelQueryParser kParse>
+Status label_query(Context& cx) {
+    return run_label_query(cx, kParse);
+}
+
+template <LabelQueryParser kParse>
+Status label_query_of_cluster(Context& cx) {
+    return coordinate_label_query(cx, kParse);
 }
 
 constexpr Bytes kOnEveryShard[] = {"request_policy:all_shards", "dont_cache"};
@@ -133,10 +169,11 @@ constexpr Bytes kMultiRangeSyntax =
 
 constexpr CommandSpec kLabelQueryCommands[] = {
     {.name = "ts.mget",
-     .run = ts_mget,
+     .run = label_query<parse_mget>,
      .arity = at_least(3),
-     .flags = Flag::readonly,
+     .flags = Flag::readonly | Flag::may_fan_out,
      .categories = Category::timeseries,
+     .fan_out = label_query_of_cluster<parse_mget>,
      .group = Group::timeseries,
      .since = "8.0.0",
      .complexity = kByFilter,
@@ -144,10 +181,11 @@ constexpr CommandSpec kLabelQueryCommands[] = {
      .syntax = "[LATEST] [WITHLABELS|SELECTED_LABELS label [label ...]] FILTER expression [expression ...]",
      .tips = kOnEveryShard},
     {.name = "ts.mrange",
-     .run = ts_mrange<Direction::forward>,
+     .run = label_query<parse_mrange<Direction::forward>>,
      .arity = at_least(5),
-     .flags = Flag::readonly,
+     .flags = Flag::readonly | Flag::may_fan_out,
      .categories = Category::timeseries,
+     .fan_out = label_query_of_cluster<parse_mrange<Direction::forward>>,
      .group = Group::timeseries,
      .since = "8.0.0",
      .complexity = kByFilterAndRange,
@@ -155,10 +193,11 @@ constexpr CommandSpec kLabelQueryCommands[] = {
      .syntax = kMultiRangeSyntax,
      .tips = kMergedFromShards},
     {.name = "ts.mrevrange",
-     .run = ts_mrange<Direction::reverse>,
+     .run = label_query<parse_mrange<Direction::reverse>>,
      .arity = at_least(5),
-     .flags = Flag::readonly,
+     .flags = Flag::readonly | Flag::may_fan_out,
      .categories = Category::timeseries,
+     .fan_out = label_query_of_cluster<parse_mrange<Direction::reverse>>,
      .group = Group::timeseries,
      .since = "8.0.0",
      .complexity = kByFilterAndRange,
@@ -166,10 +205,11 @@ constexpr CommandSpec kLabelQueryCommands[] = {
      .syntax = kMultiRangeSyntax,
      .tips = kMergedFromShards},
     {.name = "ts.queryindex",
-     .run = ts_queryindex,
+     .run = label_query<parse_queryindex>,
      .arity = at_least(2),
-     .flags = Flag::readonly,
+     .flags = Flag::readonly | Flag::may_fan_out,
      .categories = Category::timeseries,
+     .fan_out = label_query_of_cluster<parse_queryindex>,
      .group = Group::timeseries,
      .since = "8.0.0",
      .complexity = kByFilter,
@@ -177,10 +217,11 @@ constexpr CommandSpec kLabelQueryCommands[] = {
      .syntax = "expression [expression ...]",
      .tips = kOnEveryShard},
     {.name = "ts.querylabels",
-     .run = ts_querylabels,
+     .run = label_query<parse_querylabels>,
      .arity = at_least(2),
-     .flags = Flag::readonly,
+     .flags = Flag::readonly | Flag::may_fan_out,
      .categories = Category::timeseries,
+     .fan_out = label_query_of_cluster<parse_querylabels>,
      .group = Group::timeseries,
      .since = "8.10.0",
      .complexity = kByFilter,

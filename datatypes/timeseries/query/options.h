@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "datatypes/command/args.h"
+#include "datatypes/command/fanout.h"
 #include "datatypes/timeseries/aggregation/bucketing.h"
 #include "datatypes/timeseries/aggregation/summary.h"
 #include "datatypes/timeseries/query/label_filter.h"
@@ -26,6 +27,7 @@ struct QueryOptions {
     // Which series: those that the command names, or else those that match the filter.
     std::vector<const Series*> named;
     LabelFilter filter;
+    SelectedKeys selected_keys;
 
     // Which samples.
     Timestamp from = 0;
@@ -48,6 +50,7 @@ struct QueryOptions {
     bool excludes_empty_series = false;
     std::string group_label;
     std::optional<Aggregator> reducer;
+    bool is_for_coordinator = false;  // groups are partial: see cluster_merge.h
 
     [[nodiscard]] bool is_forward() const { return direction == Direction::forward; }
     // Empty without AGGREGATION.

@@ -2,54 +2,15 @@
 #include "datatypes/timeseries/query/row_merge.h"
 
 #include <algorithm>
-#include <array>
 #include <deque>
 #include <queue>
 
+#include "datatypes/timeseries/query/partial_row.h"
 #include "datatypes/timeseries/query/range_scan.h"
 
 namespace keel::timeseries {
 
 namespace {
-
-// The fields of a Summary that one reducer reads, in a third of its size.
-class PartialRow {
-  public:
-    PartialRow(Timestamp row_time, const Summary& summary, Aggregator reducer)
-        : time(row_time),
-          count_(static_cast<std::uint32_t>(summary.count)),
-          nan_count_(static_cast<std::uint32_t>(summary.nan_count)) {
-        std::ranges::transform(fields_of(reducer), values_.begin(), [&](Field field) { return summary.*field; });
-    }
-
-    [[nodiscard]] Summary summary(Aggregator reducer) const {
-        Summary result{.count = count_, .nan_count = nan_count_};
-        const Fields fields = fields_of(reducer);
-        for (std::size_t i = 0; i < fields.size(); ++i) result.*fields[i] = values_[i];
-        return result;
-    }
-
-    Timestamp time;
-
-  private:
-    using Field = double Summary::*;
-    using Fields = std::array<Field, 3>;
-
-    static Fields fields_of(Aggregator reducer) {
-        switch (reducer) {
-            case Aggregator::sum:
-            case Aggregator::avg: return {&Summary::sum, &Summary::scaled_sum, &Summary::shift};
-            case Aggregator::min:
-            case Aggregator::max:
-            case Aggregator::range: return {&Summary::min, &Summary::max, &Summary::shift};
-            default: return {&Summary::shifted_sum, &Summary::shifted_squares, &Summary::shift};
-        }
-    }
-
-    std::uint32_t count_;  // of series; the budget cannot hold 2^32 matches
-    std::uint32_t nan_count_;
-    std::array<double, 3> values_{};
-};
 
 using PartialRun = std::deque<PartialRow>;
 
@@ -142,11 +103,6 @@ class MergePass {
     std::size_t load_ = 0;
 };
 
-double reduced_value(const Summary& summary, Aggregator reducer) {
-    if (reducer == Aggregator::sum && summary.count == 0) return std::numeric_limits<double>::quiet_NaN();
-    return summary.value(reducer);
-}
-
 }  // namespace
 
 Steps write_reduced_rows(Query& query, std::span<const SeriesId> series, Reply& out, std::size_t& count) {
@@ -154,9 +110,10 @@ Steps write_reduced_rows(Query& query, std::span<const SeriesId> series, Reply& 
     PartialRun run;
     const auto sink = [&](Timestamp time, const Summary& summary) {
         if (!series.empty()) return static_cast<void>(run.emplace_back(time, summary, reducer));
+        ++count;
+        if (query.options.is_for_coordinator) return out.bulk(PartialRow{time, summary, reducer}.bytes());
         const Sample row{time, reduced_value(summary, reducer)};
         write_sample(out, &row);
-        ++count;
     };
     while (!series.empty()) {
         MergePass pass{query, std::exchange(run, {})};

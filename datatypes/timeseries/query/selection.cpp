@@ -58,6 +58,7 @@ Steps find_most_selective(Query& query, const LabelMatcher*& chosen) {
 
 void add_match(Query& query, Unreadable unreadable, SeriesId id, Matches& matches) {
     const Series& series = query.view.series(id);
+    if (!is_selected(query.options.selected_keys, series.key())) return;
     if (unreadable == Unreadable::is_skipped && !query.access.allows(series.key(), Use::read)) return;
     Status permitted = query.access.require(series.key(), Use::read, kUnreadableMatch);
     if (permitted) permitted = query.require_sources_of(series);
@@ -89,21 +90,27 @@ Steps select_series(Query& query, Unreadable unreadable, Matches& matches) {
 
 void begin_labels(Reply& out, std::size_t count) { out.protocol() == 3 ? out.map(count) : out.array(count); }
 
-void write_label(Query& query, Bytes name, std::optional<Bytes> value) {
-    Reply& out = query.reply;
+std::size_t write_label(Reply& out, Bytes name, std::optional<Bytes> value) {
     if (out.protocol() == 2) out.array(2);
     out.bulk(name);
     value ? out.bulk(*value) : out.null();
-    query.spend(kValueCost + (name.size() + value.value_or("").size()) / kTextBytesPerCost);
+    return kValueCost + (name.size() + value.value_or("").size()) / kTextBytesPerCost;
 }
 
-void begin_element(Query& query, Bytes name, std::size_t fields) {
-    Reply& out = query.reply;
+void write_label(Query& query, Bytes name, std::optional<Bytes> value) {
+    query.spend(write_label(query.reply, name, value));
+}
+
+std::size_t begin_element(Reply& out, Bytes name, std::size_t fields) {
     if (out.protocol() == 2) out.array(1 + fields);
     out.bulk(name);
     if (out.protocol() == 3) out.array(fields);
+    return name.size() / kTextBytesPerCost;
+}
+
+void begin_element(Query& query, Bytes name, std::size_t fields) {
     ++query.length;
-    query.spend(name.size() / kTextBytesPerCost);
+    query.spend(begin_element(query.reply, name, fields));
 }
 
 void begin_metadata(Reply& out, Bytes name, std::size_t count) {

@@ -32,6 +32,9 @@ void begin_labels(Reply& out, std::size_t count);
 void write_label(Query& query, Bytes name, std::optional<Bytes> value);
 // Starts an element of the reply: `name` and then `fields` more values.
 void begin_element(Query& query, Bytes name, std::size_t fields);
+// The same two without a query. They return their cost.
+std::size_t write_label(Reply& out, Bytes name, std::optional<Bytes> value);
+std::size_t begin_element(Reply& out, Bytes name, std::size_t fields);
 // Starts a RESP3 map with one array.
 void begin_metadata(Reply& out, Bytes name, std::size_t count);
 
