@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "conf/settings/clients.h"
 #include "conf/settings/replication.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/reply_cursor.h"
@@ -13,6 +14,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/fanout/shard_sessions.h"
 #include "server/net/dialer.h"
+#include "server/process/process.h"
 
 namespace keel {
 
@@ -174,6 +176,9 @@ void ShardLinks::start_queued(const std::string& node) {
 }
 
 ShardLinks::Link& ShardLinks::open(const std::string& node, Pool& pool) {
+    // Where the system allows it, links take no descriptors from clients, voters, the metrics port and the AOF.
+    constexpr std::uint32_t kOtherFiles = 1024;
+    static_cast<void>(reserve_files(deps_.settings.clients.max_clients + links_.size(), kOtherFiles));
     const LinkId id = ++last_id_;
     const auto on_event = [this, id] {
         if (ready_.empty() || ready_.back() != id) ready_.push_back(id);
