@@ -6,11 +6,12 @@ import random
 import pytest
 
 from clusters import Router, agreed, at, cluster, id_of, order, slot_of, start_again, stop
-from keel import config_get, stopped, wait_for
+from keel import config_get, stopped, tls_by_default, wait_for
 from resp import Error
 from slot_migrations import begin, hold_snapshot, run, stored, wait_state
 
 ORDERED = {"namespace": "items item: ordered yes"}
+TRANSPORT = {"tls-cluster": "yes" if tls_by_default() else "no"}
 TAG = "{b}"  # in the first shard
 SLOT = slot_of(TAG)
 QUERIES = [line.split() for line in [
@@ -54,7 +55,8 @@ def setting(nodes, name, value):
 
 @pytest.fixture(scope="module")
 def shared(start_for_file):
-    return cluster(start_for_file, 3, 1, config={**ORDERED, "cluster-node-timeout": 60000}), start_for_file(ORDERED)
+    config = {**ORDERED, **TRANSPORT, "cluster-node-timeout": 60000}
+    return cluster(start_for_file, 3, 1, config=config), start_for_file(ORDERED)
 
 
 @pytest.fixture
