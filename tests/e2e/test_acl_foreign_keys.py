@@ -75,6 +75,7 @@ SAMPLES = {
     "cf.loadchunk": ["@new 1 <cf>"],
     "cf.reserve": ["@new 100"],
     "client|caching": ["CLIENT TRACKING ON OPTIN;YES"],
+    "cluster|fanout": ["TS.QUERYINDEX room=lab", "TS.QUERYLABELS VALUES owner"],
     "command|getkeys": ["GET @string"],
     "command|getkeysandflags": ["GET @string"],
     "consistency": ["EVENTUAL GET @string"],
@@ -128,6 +129,7 @@ SAMPLES = {
 # These need a busy script, a Sentinel, a filter that Valkey has encoded, a feed (test_namespace_feed.py), or a cursor
 # (test_search_server.py).
 ALWAYS_FAILS = {"script|kill", "function|kill", "sentinel", "bf.load", "namespace|feeds", "ft.cursor|read", "ft.cursor|del"}
+ALWAYS_FAILS |= {"shardlink|begin", "shardlink|end"}  # they need a link (test_cluster_fanout.py)
 # Their replies vary although they lack the tip nondeterministic_output. Only the structure is compared.
 VARYING = {"hello", "client|id", "acl|genpass", "lolwut", "role", "memory|usage", "memory|prefixes", "ts.incrby", "ts.decrby"}
 BAD_COUNTS = ["0", "-1", "2", "9", "x", "+1", "01", "1.0", " 1", str(2**32 + 1), str(2**64 + 1)]

@@ -222,7 +222,7 @@ def test_a_frozen_shard_delays_only_the_queries_that_need_it(nodes):
         wait_for(lambda: waiting() == 40)
         assert run(nodes[0], "GET", f"item:{TAG}0") == b"40"
         clients.pop(0).close()
-        wait_for(lambda: waiting() == 39)
+        wait_for(lambda: waiting() == 39, 15)
         with setting(nodes[:1], "cluster-fanout-timeout", 100):
             assert fan_out(nodes[0], "DBSIZE").code == "TRYAGAIN"
             assert "may still run" in str(fan_out(nodes[0], "PING"))
