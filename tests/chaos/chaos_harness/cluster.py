@@ -139,7 +139,8 @@ class Cluster(Deployment):
 
     def migrate(self, source: Node, target: Node, keys: list[str], timeout_ms: int = 20000, copy: bool = False) -> None:
         auth: list[Argument] = ["AUTH2", "admin", config.PASSWORD] if self.options.acl else []
-        source.call("MIGRATE", target.endpoint, config.PORT, "", 0, timeout_ms, "REPLACE", *(["COPY"] if copy else []), *auth, "KEYS", *keys)
+        flags = ["REPLACE", "COPY"] if copy else ["REPLACE"]
+        source.call("MIGRATE", target.endpoint, config.PORT, "", 0, timeout_ms, *flags, *auth, "KEYS", *keys)
 
     def cli(self, *arguments: str) -> None:
         """Runs `redis-cli --cluster`."""
