@@ -70,6 +70,8 @@ Result<bool> accept_option(Args& args, Plan& plan, Clauses& clauses) {
         clauses.needs_exact_total = true;
     } else if (args.accept("WITHOUTCOUNT")) {
         clauses.needs_exact_total = false;
+    } else if (plan.hybrid && args.accept("NOSORT")) {
+        clauses.has_nosort = true;
     } else if (args.accept("WITHCURSOR")) {
         KEEL_TRY(plan.cursor, take_cursor_options(args));
     } else {

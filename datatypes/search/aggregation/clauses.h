@@ -22,10 +22,16 @@ struct Clause {
 struct Clauses {
     std::vector<Clause> list;
     bool needs_exact_total = true;
+    bool has_nosort = false;  // FT.HYBRID
 };
 
 // Stores the options in `plan`.
 Result<Clauses> split_clauses(Args& args, Plan& plan);
+
+// The second pass. The plan has its query.
+Status plan_clauses(const Clauses& clauses, const Definition& definition, Plan& plan);
+// Calls `fill` for a new plan, and measures its memory.
+Result<Plan> make_plan(int dialect, absl::FunctionRef<Status(Plan&)> fill);
 
 // These name `keyword` in their errors.
 [[nodiscard]] Error bad_arguments(Bytes keyword, Bytes reason);

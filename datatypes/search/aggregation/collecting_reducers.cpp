@@ -12,6 +12,17 @@ namespace {
 
 using expression::ListBuilder;
 
+// `list` is a member of the reducer: see invariant 2 of Stage.
+template <typename T>
+Steps list_group(const GroupLists<T>& lists, std::uint32_t group, ListBuilder& list, StepMeter& meter, Value& result) {
+    list = ListBuilder{lists.count(group)};
+    for (std::uint32_t at = lists.first(group); at != kNoPosition; at = lists[at].next) {
+        list.add(Value{lists[at].item});
+        if (meter.add(0)) co_await kEndOfStep;
+    }
+    result = list.finish();
+}
+
 // A set for each group.
 class DistinctValues {
   public:
@@ -46,17 +57,13 @@ class DistinctReducer final : public Reducer {
     }
 
     Steps finish(std::uint32_t group, Value& result) override {
-        const GroupLists<Value>& lists = values_.lists();
-        if (reduction_.kind == Reduction::Kind::count_distinct) {
-            result = Value{static_cast<double>(lists.count(group))};
-            co_return;
-        }
-        list_ = ListBuilder{lists.count(group)};
-        for (std::uint32_t at = lists.first(group); at != kNoPosition; at = lists[at].next) {
-            list_.add(lists[at].item);
-            if (work_.meter.add(0)) co_await kEndOfStep;
-        }
-        result = list_.finish();
+        if (reduction_.kind == Reduction::Kind::to_list) return save(group, result);
+        result = Value{static_cast<double>(values_.lists().count(group))};
+        return {};
+    }
+
+    Steps save(std::uint32_t group, Value& state) override {
+        return list_group(values_.lists(), group, list_, work_.meter, state);
     }
 
   private:
@@ -96,6 +103,35 @@ class EstimateReducer final : public Reducer {
         result = Value{static_cast<double>(sketch != nullptr ? sketch->count() : lists.count(group))};
     }
 
+    // A list of the values, or a string of the registers.
+    Steps save(std::uint32_t group, Value& state) override {
+        if (!sketches_[group]) {
+            KEEL_AWAIT(list_group(values_.lists(), group, list_, work_.meter, state));
+            co_return;
+        }
+        KEEL_AWAIT(finish(group, state));
+        std::string ranks(string::hll::kRegisters, '\0');
+        for (std::size_t i = 0; i < ranks.size(); ++i) ranks[i] = static_cast<char>((*sketches_[group])[i]);
+        state = Value{ranks};
+    }
+
+    Steps merge(Members members) override {
+        for (const Member& member : members) {
+            const Value& state = cell(reduction_.operand, member);
+            if (!state.is_string()) {
+                KEEL_AWAIT(add({&member, 1}));
+                continue;
+            }
+            if (state.bytes() != string::hll::kRegisters) co_await work_.fail(kInvalidState);
+            auto& sketch = sketches_[member.group];
+            if (!sketch) sketch = std::make_unique<string::hll::Registers>();
+            for (std::uint32_t i = 0; i < state.bytes(); ++i)
+                sketch->raise(
+                    {i, std::min<std::uint8_t>(load<std::uint8_t>(&state.string()[i]), string::hll::kMostRank)});
+            co_await kEndOfStep;
+        }
+    }
+
   private:
     // It varies, so that groups which grow evenly do not all allocate their sketches in one step.
     static std::size_t exact_limit(std::uint32_t group) { return 256 + group % 64; }
@@ -109,6 +145,7 @@ class EstimateReducer final : public Reducer {
 
     DistinctValues values_;
     PagedVector<std::unique_ptr<string::hll::Registers>> sketches_;
+    ListBuilder list_;
 };
 
 // Exact, by the nearest rank.
@@ -139,8 +176,13 @@ class QuantileReducer final : public Reducer {
         result = Value{sorted_[position]};
     }
 
+    Steps save(std::uint32_t group, Value& state) override {
+        return list_group(numbers_, group, list_, work_.meter, state);
+    }
+
   private:
     GroupLists<double> numbers_;
+    ListBuilder list_;
     std::vector<double> sorted_;
 };
 
@@ -168,11 +210,43 @@ class SampleReducer final : public Reducer {
         if (work_.meter_values(result.items().size())) co_await kEndOfStep;
     }
 
+    // The sample, and then the number of values that it stands for.
+    Steps save(std::uint32_t group, Value& state) override {
+        samples_[group].values.emplace_back(static_cast<double>(samples_[group].seen));
+        return finish(group, state);
+    }
+
+    Steps merge(Members members) override {
+        constexpr double kMaxSeen = 0x1p40;
+        for (const Member member : members) {
+            const std::span<const Value> items = state_of(member, 1);
+            const double seen = items.empty() ? -1 : items.back().to_number().value_or(-1);
+            const auto count = static_cast<double>(items.size() - 1);
+            if (!(seen <= kMaxSeen) || count != std::min(seen, static_cast<double>(reduction_.sample_size)))
+                co_await work_.fail(kInvalidState);
+            merge_sample(samples_[member.group], items.first(items.size() - 1), static_cast<std::uint64_t>(seen));
+            if (work_.meter_values(reduction_.sample_size)) co_await kEndOfStep;
+        }
+    }
+
   private:
     struct Sample {
         std::vector<Value> values;
         std::uint64_t seen = 0;
     };
+
+    // Draws without replacement from both populations.
+    void merge_sample(Sample& merged, std::span<const Value> values, std::uint64_t seen) {
+        Sample left = std::exchange(merged, Sample{{}, merged.seen + seen});
+        Sample right{{values.begin(), values.end()}, seen};
+        while (merged.values.size() < std::min<std::uint64_t>(reduction_.sample_size, merged.seen)) {
+            Sample& from = random_.below(left.seen + right.seen) < left.seen ? left : right;
+            std::swap(from.values[random_.below(from.values.size())], from.values.back());
+            merged.values.push_back(std::move(from.values.back()));
+            from.values.pop_back();
+            --from.seen;
+        }
+    }
 
     static std::uint64_t draw_seed() {
         std::array<std::uint8_t, sizeof(std::uint64_t)> bytes{};

@@ -151,7 +151,7 @@ class GroupStage final : public Stage {
 
     Steps reduce_members() {
         for (const auto& reducer : reducers_) {
-            KEEL_AWAIT(reducer->add(members_));
+            KEEL_AWAIT(group_.phase == Group::Phase::merge ? reducer->merge(members_) : reducer->add(members_));
             if (work_.meter_values(members_.size())) co_await kEndOfStep;
         }
         members_.clear();
@@ -165,7 +165,8 @@ class GroupStage final : public Stage {
         }
         for (std::size_t i = 0; i < reducers_.size(); ++i) {
             Value& result = columns[group_.reductions[i].column].emplace_back(Value::null());
-            KEEL_AWAIT(reducers_[i]->finish(group, result));
+            KEEL_AWAIT(group_.phase == Group::Phase::partial ? reducers_[i]->save(group, result)
+                                                             : reducers_[i]->finish(group, result));
             // Lists share their items, so nesting can double their size without using memory.
             if (result.bytes() > kMaxAggregationBytes) co_await work_.fail(kAggregationTooLarge);
             if (result.is_list() && result.items().size() > kLongListItems) long_lists_.push_back(result);

@@ -4,6 +4,7 @@
 #include "datatypes/search/aggregation/index_source.h"
 
 #include <numeric>
+#include "datatypes/search/execution/ranking.h"
 
 namespace keel::search::aggregation {
 namespace {
@@ -34,6 +35,11 @@ void gather_cells(const PagedColumn<Cell>& column, T Cell::*member, std::span<co
 // ---- Matching
 
 Steps IndexSource::find_matches() {
+    KEEL_AWAIT(plan_.hybrid ? find_hybrid_candidates() : select_matches());
+    if (plan_.has_matched_terms) KEEL_AWAIT(find_term_matches(plan_.query.root));
+}
+
+Steps IndexSource::select_matches() {
     Selection selection{*execution_, plan_.query, plan_.options};
     const auto collect = [this](DocId page, const Mask& docs, const Scores& scores) {
         std::array<DocId, kPageIds> ids;
@@ -44,7 +50,27 @@ Steps IndexSource::find_matches() {
     };
     KEEL_AWAIT(selection.run(Selection::Scored{plan_.has_scores}, collect));
     distances_ = std::move(selection.distances);
-    if (plan_.has_matched_terms) KEEL_AWAIT(find_term_matches(plan_.query.root));
+}
+
+Steps IndexSource::find_hybrid_candidates() {
+    absl::btree_map<DocId, double> scores;
+    for (std::size_t list = kTextList; list <= kVectorList; ++list) {
+        const SearchRequest& request = plan_.hybrid->lists[list];
+        ResultPage page;
+        KEEL_AWAIT(rank(*execution_, request, page));
+        Distances* const distances =
+            list == kVectorList ? &distances_[named_vector_clauses(request.query).front()] : nullptr;
+        for (const Hit& hit : page.hits) {
+            scores.emplace(hit.doc, distances == nullptr ? hit.score : NAN);
+            if (distances != nullptr) distances->emplace(hit.doc, hit.key);
+            if (meter_.add(0)) co_await kEndOfStep;
+        }
+    }
+    for (const auto& candidate : scores) {
+        docs_.push_back(candidate.first);
+        scores_.push_back(candidate.second);
+        if (meter_.add(0)) co_await kEndOfStep;
+    }
 }
 
 // Runs each word and tag as a query of its own.
@@ -168,7 +194,7 @@ bool IndexSource::load_raw(std::span<const MatchId> matches, RawColumns& raw) {
 Value IndexSource::compute(const Input& input, MatchId match) const {
     const DocId doc = docs_[match];
     if (input.kind == Input::Kind::key) return Value{reader_.key(doc)};
-    if (input.kind == Input::Kind::score) return Value{scores_[match]};
+    if (input.kind == Input::Kind::score) return std::isnan(scores_[match]) ? Value{} : Value{scores_[match]};
     if (input.kind == Input::Kind::distance) {
         for (const auto& [clause, distances] : distances_) {
             if (clause->alias != input.name) continue;

@@ -24,8 +24,7 @@ class IndexSource final : public Source {
     Steps find_matches();
     // For each later page of a cursor. From then on, values are read from the current keys.
     void resume(Execution& execution);
-    // Without what load() allocates.
-    [[nodiscard]] std::size_t memory() const;
+    [[nodiscard]] std::size_t memory() const override;
 
     [[nodiscard]] std::size_t match_count() const override { return docs_.size(); }
     [[nodiscard]] bool may_have_deletions() const override { return is_resumed_; }
@@ -43,6 +42,8 @@ class IndexSource final : public Source {
         Value text;
     };
 
+    Steps select_matches();
+    Steps find_hybrid_candidates();
     Steps find_term_matches(const QueryNode& node);
 
     [[nodiscard]] bool has_column(const Input& input) const;
@@ -62,7 +63,7 @@ class IndexSource final : public Source {
     DocumentValues values_;
 
     PagedVector<DocId> docs_;     // by MatchId
-    PagedVector<double> scores_;  // the same, with ADDSCORES
+    PagedVector<double> scores_;  // the same, with ADDSCORES. NaN: none
     DistancesByClause distances_;
     std::vector<TermMatches> terms_;  // for matched_terms()
 

@@ -14,13 +14,14 @@
 #pragma once
 
 #include "datatypes/search/aggregation/stage.h"
+#include "datatypes/search/execution/profile.h"
 #include "protocol/base/memory_meter.h"
 
 namespace keel::search::aggregation {
 
 class Pipeline {
   public:
-    Pipeline(const Plan& plan, Source& source);
+    Pipeline(const Plan& plan, Source& source, Profile* profile = nullptr);
     Pipeline(const Pipeline&) = delete;
     Pipeline& operator=(const Pipeline&) = delete;
 

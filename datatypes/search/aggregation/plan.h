@@ -11,6 +11,7 @@
 //   3. No Load follows a Group, and no column that was written before a Group is read after it.
 #pragma once
 
+#include <array>
 #include <limits>
 #include <variant>
 
@@ -121,13 +122,53 @@ struct Reduction {
 };
 
 struct Group {
+    // In a cluster, the shards return the states of the reducers, and the coordinator has those as its operands.
+    enum class Phase : std::uint8_t { whole, partial, merge };
+
+    Phase phase = Phase::whole;
     Load load;  // the one just before it, which it can often bypass
     std::vector<ColumnId> operands;
     std::vector<ColumnId> key_columns;  // one for each operand
     std::vector<Reduction> reductions;
 };
 
-using Operation = std::variant<Load, Apply, Filter, Sort, Limit, Group>;
+// Numbers the rows from 1.
+struct Rank {
+    ColumnId column = 0;
+};
+
+// The two lists of FT.HYBRID, as indexes.
+inline constexpr std::size_t kTextList = 0;
+inline constexpr std::size_t kVectorList = 1;
+
+// Computes the combined score of FT.HYBRID.
+struct Fuse {
+    struct List {
+        double weight;
+        std::size_t window = 20;  // later ranks do not count
+        ColumnId operand = 0;     // a score or a distance
+        ColumnId rank = 0;
+        ColumnId score = 0;  // written
+    };
+
+    std::array<List, 2> lists{{{.weight = 0.3}, {.weight = 0.7}}};
+    bool is_linear = false;
+    double constant = 60;  // of reciprocal rank fusion
+    Metric metric = Metric::l2;
+    ColumnId column = 0;
+    ColumnId is_listed = 0;  // written, for a Filter
+};
+
+using Operation = std::variant<Load, Apply, Filter, Sort, Limit, Group, Rank, Fuse>;
+
+// The matches of FT.HYBRID are the documents of two pages.
+struct Hybrid {
+    std::array<SearchRequest, 2> lists;
+    std::array<std::string, 2> aliases;  // of their scores, or empty
+    std::string combined_alias;
+    Fuse fuse;  // without columns
+    bool is_sorted = true;
+};
 
 struct CursorOptions {
     std::size_t page_rows = 1000;
@@ -138,6 +179,7 @@ struct Plan {
     std::size_t bytes = 0;  // that it has allocated
     QueryOptions options;
     Query query;
+    std::shared_ptr<const Hybrid> hybrid;  // `query` is then that of its text list
     bool has_scores = false;
     bool has_matched_terms = false;
     std::optional<CursorOptions> cursor;

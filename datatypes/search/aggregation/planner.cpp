@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "datatypes/search/aggregation/clauses.h"
+#include "datatypes/search/aggregation/hybrid.h"
 #include "datatypes/search/aggregation/reduce_clause.h"
 #include "datatypes/search/aggregation/scope.h"
 #include "protocol/base/memory_meter.h"
@@ -26,11 +27,7 @@ class Planner {
 
     Status build() {
         for (const Clause& clause : rest_) KEEL_TRY(charge(clause));
-        if (plan_.query.nearest) {
-            KEEL_TRY(sort_by_distance(*plan_.query.nearest));
-        }
-        define_range_distances(plan_.query.root);
-        if (plan_.has_scores) scope_.define_input("__score", {.kind = Input::Kind::score});
+        KEEL_TRY(define_scores());
         while (!rest_.empty() && plan_.column_count <= kMaxProperties) KEEL_TRY(add(take_next()));
         if (plan_.column_count > kMaxProperties) return kTooManyProperties;
         if (needs_default_limit_) add_limit({.count = kDefaultSortedRows});
@@ -51,6 +48,20 @@ class Planner {
     }
 
     const Clause& take_next() { return std::exchange(rest_, rest_.subspan(1)).front(); }
+
+    Status define_scores() {
+        if (plan_.hybrid) {
+            plan_fusion(rest_, scope_, plan_);
+            has_filter_ = true;
+            return {};
+        }
+        if (plan_.query.nearest) {
+            KEEL_TRY(sort_by_distance(*plan_.query.nearest));
+        }
+        define_range_distances(plan_.query.root);
+        if (plan_.has_scores) scope_.define_input("__score", {.kind = Input::Kind::score});
+        return {};
+    }
 
     void define_distance(const VectorClause& vector) {
         if (vector.alias.empty()) return;
@@ -195,18 +206,26 @@ Status fill_plan(Args& args, const Definition& definition, Plan& plan) {
     const auto query = args.next<Bytes>();
     KEEL_TRY(const Clauses clauses, split_clauses(args, plan));
     KEEL_TRY(plan.query, parse_query(query, definition, plan.options));
-    return Planner(plan, definition, clauses).build();
+    return plan_clauses(clauses, definition, plan);
 }
 
 }  // namespace
 
 Result<Plan> parse_aggregate(Args& args, const Definition& definition, int default_dialect) {
+    return make_plan(default_dialect, [&](Plan& plan) { return fill_plan(args, definition, plan); });
+}
+
+Status plan_clauses(const Clauses& clauses, const Definition& definition, Plan& plan) {
+    return Planner(plan, definition, clauses).build();
+}
+
+Result<Plan> make_plan(int dialect, absl::FunctionRef<Status(Plan&)> fill) {
     Plan plan;
-    plan.options.dialect = default_dialect;
+    plan.options.dialect = dialect;
     MemoryMeter meter;
     Status status;
     meter.measure([&] {
-        status = fill_plan(args, definition, plan);
+        status = fill(plan);
         return true;
     });
     if (!status) return status.error();

@@ -17,6 +17,8 @@ struct Member {
 
 using Members = std::span<const Member>;
 
+inline constexpr ErrorText kInvalidState{"ERR A shard sent an invalid state of a reducer"};
+
 class Reducer {
   public:
     Reducer(const Reduction& reduction, Workspace& work) : reduction_(reduction), work_(work) {}
@@ -31,7 +33,19 @@ class Reducer {
     // Once for each group, after all rows. `result` is null before.
     virtual Steps finish(std::uint32_t group, Value& result) = 0;
 
+    // For Group::Phase, in place of finish() and add(). Many results can serve as their own states.
+    virtual Steps save(std::uint32_t group, Value& state) { return finish(group, state); }
+    virtual Steps merge(Members members) { return add(members); }
+
   protected:
+    // The items of a state, which comes from another node. With too few, there are none, and the aggregation fails.
+    std::span<const Value> state_of(Member member, std::size_t min_count) {
+        const Value& state = cell(reduction_.operand, member);
+        if (state.is_list() && state.items().size() >= min_count) return state.items();
+        work_.status = kInvalidState;
+        return {};
+    }
+
     [[nodiscard]] const Value& cell(ColumnId column, Member member) const {
         return work_.batch.columns[column][member.row];
     }

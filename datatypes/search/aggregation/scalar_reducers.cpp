@@ -23,6 +23,10 @@ struct Average {
         sum += number;
         ++count;
     }
+    void merge(const Average& other) {
+        sum += other.sum;
+        count += other.count;
+    }
     [[nodiscard]] Value result() const { return Value{sum / count}; }
 };
 
@@ -36,6 +40,15 @@ struct Deviation {
         const double difference = number - mean;
         mean += difference / ++count;
         squares += difference * (number - mean);
+    }
+    // Chan's formula.
+    void merge(const Deviation& other) {
+        if (other.count == 0) return;
+        const double difference = other.mean - mean;
+        const double share = other.count / (count + other.count);
+        squares += other.squares + count * share * difference * difference;
+        mean += difference * share;
+        count += other.count;
     }
     [[nodiscard]] Value result() const { return Value{count > 1 ? std::sqrt(squares / (count - 1)) : 0.0}; }
 };
@@ -80,7 +93,7 @@ class CountReducer final : public ScalarReducer<Sum> {
 };
 
 template <typename State>
-class NumberReducer final : public ScalarReducer<State> {
+class NumberReducer : public ScalarReducer<State> {
   public:
     using ScalarReducer<State>::ScalarReducer;
 
@@ -93,6 +106,35 @@ class NumberReducer final : public ScalarReducer<State> {
     void add_raw(std::span<const std::uint32_t> groups, const RawColumns& raw) override {
         this->visit_raw(groups, raw, [this](std::uint32_t group, double number) { this->states_[group].add(number); });
     }
+};
+
+// AVG and STDDEV. The saved state is a list of the members of State.
+template <typename State>
+class MomentReducer final : public NumberReducer<State> {
+  public:
+    using NumberReducer<State>::NumberReducer;
+
+    Steps save(std::uint32_t group, Value& state) override {
+        const auto numbers = std::bit_cast<Numbers>(this->states_[group]);
+        expression::ListBuilder list{numbers.size()};
+        for (const double number : numbers) list.add(Value{number});
+        state = list.finish();
+        return {};
+    }
+
+    Steps merge(Members members) override {
+        for (const Member member : members) {
+            Numbers numbers{};
+            const std::span<const Value> items = this->state_of(member, numbers.size());
+            if (items.empty()) break;
+            for (std::size_t i = 0; i < numbers.size(); ++i) numbers[i] = items[i].to_number().value_or(NAN);
+            this->states_[member.group].merge(std::bit_cast<State>(numbers));
+        }
+        return {};
+    }
+
+  private:
+    using Numbers = std::array<double, sizeof(State) / sizeof(double)>;
 };
 
 // MIN and MAX. Other values count only in a group without numbers.
@@ -126,16 +168,35 @@ class FirstValueReducer final : public ScalarReducer<Best> {
     using ScalarReducer::ScalarReducer;
 
     Steps add(Members members) override {
-        const SortKey* key = reduction_.order.empty() ? nullptr : &reduction_.order.front();
+        const ColumnId rank = reduction_.order.empty() ? reduction_.operand : reduction_.order.front().column;
+        for (const Member member : members)
+            offer(states_[member.group], cell(reduction_.operand, member), cell(rank, member));
+        return {};
+    }
+
+    Steps save(std::uint32_t group, Value& state) override {
+        expression::ListBuilder list{2};
+        list.add(states_[group].value);
+        list.add(states_[group].rank);
+        state = list.finish();
+        return {};
+    }
+
+    Steps merge(Members members) override {
         for (const Member member : members) {
-            Best& best = states_[member.group];
-            const bool is_first = best.value.is_missing();
-            if (!is_first && (key == nullptr || compare_by(*key, cell(key->column, member), best.rank) >= 0)) continue;
-            const Value& value = cell(reduction_.operand, member);
-            best.value = value.exists() ? value : Value::null();
-            if (key != nullptr) best.rank = cell(key->column, member);
+            if (const auto items = state_of(member, 2); !items.empty())
+                offer(states_[member.group], items[0], items[1]);
         }
         return {};
+    }
+
+  private:
+    void offer(Best& best, const Value& value, const Value& rank) const {
+        const bool is_ordered = !reduction_.order.empty();
+        if (!best.value.is_missing() && (!is_ordered || compare_by(reduction_.order.front(), rank, best.rank) >= 0))
+            return;
+        best.value = value.exists() ? value : Value::null();
+        if (is_ordered) best.rank = rank;
     }
 };
 
@@ -145,8 +206,8 @@ std::unique_ptr<Reducer> make_reducer(const Reduction& reduction, Workspace& wor
     switch (reduction.kind) {
         case Reduction::Kind::count: return std::make_unique<CountReducer>(reduction, work);
         case Reduction::Kind::sum: return std::make_unique<NumberReducer<Sum>>(reduction, work);
-        case Reduction::Kind::average: return std::make_unique<NumberReducer<Average>>(reduction, work);
-        case Reduction::Kind::deviation: return std::make_unique<NumberReducer<Deviation>>(reduction, work);
+        case Reduction::Kind::average: return std::make_unique<MomentReducer<Average>>(reduction, work);
+        case Reduction::Kind::deviation: return std::make_unique<MomentReducer<Deviation>>(reduction, work);
         case Reduction::Kind::min:
         case Reduction::Kind::max: return std::make_unique<ExtremeReducer>(reduction, work);
         case Reduction::Kind::first_value: return std::make_unique<FirstValueReducer>(reduction, work);

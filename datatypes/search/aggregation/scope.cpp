@@ -71,7 +71,7 @@ Result<ColumnId> Scope::use(Bytes name, Input::Form form) {
             plan_->has_matched_terms = true;
             return load({.kind = Input::Kind::matched_terms, .column = plan_->column_count++});
         }
-        if (!loads_all_ && name != kKeyProperty && !definition_->find_field(name)) {
+        if (!loads_all_ && name != kKeyProperty && !computed_.contains(name) && !definition_->find_field(name)) {
             return Error{fmt::format("Property `{}` not loaded nor in schema", abridge(name))};
         }
         define_loaded(name, name);

@@ -23,6 +23,8 @@ class Scope {
     ColumnId define(Bytes name);
     void define_input(Bytes name, Input input);
     void define_loaded(Bytes name, Bytes source);
+    // Like a field, it becomes a property when a clause names it.
+    void offer(Bytes name, ColumnId column) { computed_.insert_or_assign(std::string{name}, column); }
     void load_whole_documents() { loads_all_ = true; }
 
     // These append a Load to the plan if the values are not there yet.

@@ -50,8 +50,14 @@ class Source {
     // Fills the codes and the cells. Returns false unless that is possible for all matches.
     [[nodiscard]] virtual bool load_raw(std::span<const MatchId> matches, RawColumns& raw) = 0;
 
-  protected:
-    ~Source() = default;
+    // It includes the rows that shards have left out.
+    [[nodiscard]] virtual std::size_t total() const { return match_count(); }
+    // Without what load() allocates.
+    [[nodiscard]] virtual std::size_t memory() const { return 0; }
+    // After an error, load() is not resumed.
+    [[nodiscard]] virtual Status status() const { return {}; }
+
+    virtual ~Source() = default;
 };
 
 }  // namespace keel::search::aggregation

@@ -66,6 +66,8 @@ StagePointer make_stage(const Load& load, Stage& input, Workspace& work);
 StagePointer make_stage(const Apply& apply, Stage& input, Workspace& work);
 StagePointer make_stage(const Filter& filter, Stage& input, Workspace& work);
 StagePointer make_stage(const Limit& limit, Stage& input, Workspace& work);
+StagePointer make_stage(const Rank& rank, Stage& input, Workspace& work);
+StagePointer make_stage(const Fuse& fuse, Stage& input, Workspace& work);
 StagePointer make_stage(const Sort& sort, Stage& input, Workspace& work);
 StagePointer make_stage(const Group& group, Stage& input, Workspace& work);
 

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The stages that keep no rows: the scan of the matches, LOAD, APPLY, FILTER and LIMIT.
+// The stages that keep no rows: the scan of the matches, LOAD, APPLY, FILTER, LIMIT, and those of FT.HYBRID.
 #include <algorithm>
 #include <numeric>
 
+#include "datatypes/search/aggregation/hybrid.h"
 #include "datatypes/search/aggregation/stage.h"
 
 namespace keel::search::aggregation {
@@ -29,7 +30,9 @@ std::size_t keep_rows(Batch& batch, IsKept is_kept) {
 
 class ScanStage final : public Stage {
   public:
-    explicit ScanStage(Workspace& work) : work_(work), count_(work.source.match_count()) { work.total = count_; }
+    explicit ScanStage(Workspace& work) : work_(work), count_(work.source.match_count()) {
+        work.total = work.source.total();
+    }
 
     [[nodiscard]] bool has_ended() const override { return next_ == count_; }
 
@@ -165,6 +168,20 @@ StagePointer make_stage(const Filter& filter, Stage& input, Workspace& work) {
         Column& conditions = work.batch.columns[filter.column];
         work.total -= keep_rows(work.batch, [&](std::size_t row) { return conditions[row].is_true(); });
         conditions.clear();
+        return Steps{};
+    });
+}
+
+StagePointer make_stage(const Rank& rank, Stage& input, Workspace& work) {
+    return make_transform_stage(input, work, [&, count = 0.0]() mutable {
+        for (std::size_t row = 0; row < work.batch.size; ++row) work.batch.columns[rank.column].emplace_back(++count);
+        return Steps{};
+    });
+}
+
+StagePointer make_stage(const Fuse& fuse, Stage& input, Workspace& work) {
+    return make_transform_stage(input, work, [&] {
+        for (std::size_t row = 0; row < work.batch.size; ++row) fuse_row(fuse, work.batch.columns, row);
         return Steps{};
     });
 }

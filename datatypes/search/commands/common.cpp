@@ -121,14 +121,15 @@ Status reply_changed(Context& cx) {
 }
 
 Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
-                 QueryAttempt attempt, std::shared_ptr<Reader> reader) {
-    if (const auto request = shard_request(cx); request != nullptr && reader == nullptr) {
+                 QueryAttempt attempt, std::optional<std::shared_ptr<Reader>> reader) {
+    if (const auto request = shard_request(cx); request != nullptr && !reader) {
         attempt = [request, inner = std::move(attempt)](Execution& execution, Reply& reply) {
             return attempt_on_shard(execution, *request, inner, reply);
         };
     }
-    const Execution::Limits limits = limits_of(cx, timeout_ms);
-    Execution execution{*cx.keyspace.search, std::move(index), cx.clock, limits, std::move(reader)};
+    Execution::Limits limits = limits_of(cx, timeout_ms);
+    limits.has_reader = !reader || *reader != nullptr;
+    Execution execution{*cx.keyspace.search, std::move(index), cx.clock, limits, std::move(reader).value_or(nullptr)};
     if (!limits.blocks) {
         return cx.slicer->interleave(
             cx, [&](SlicedOutput& out) { return run_in_slices(std::move(execution), std::move(attempt), out); });
@@ -168,6 +169,7 @@ void add_commands(Registry& registry) {
     registry.add(kRecordCommands);
     registry.add(kDocumentCommands);
     registry.add(kSearchCommands);
+    registry.add(kProfileCommands);
     registry.add(kAggregateCommands);
 }
 

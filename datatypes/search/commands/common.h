@@ -22,9 +22,10 @@ Status reply_changed(Context& cx);
 
 // Writes a whole reply. It is called again if the query restarts, and keeps no reference to the Context.
 using QueryAttempt = std::function<Steps(Execution&, Reply&)>;
-// In slices if the client can wait. For `reader`, see Execution. On a shard, Reader::documents() has only the selected keys.
+// In slices if the client can wait. On a shard, Reader::documents() has only the selected keys.
+// A cursor passes its `reader`, which is null on a coordinator.
 Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
-                 QueryAttempt attempt, std::shared_ptr<Reader> reader = nullptr);
+                 QueryAttempt attempt, std::optional<std::shared_ptr<Reader>> reader = std::nullopt);
 
 // For a command that reads an index on all shards, after it has parsed its arguments:
 //
@@ -40,10 +41,14 @@ Status coordinate_query(Context& cx, std::shared_ptr<Index> index, std::optional
 // On a shard, that of the coordinator.
 [[nodiscard]] int default_dialect(const Context& cx);
 
+// FT.INFO on the coordinator or on a shard.
+Status run_cluster_info(Context& cx, std::shared_ptr<Index> index);
+
 extern const std::span<const CommandSpec> kIndexCommands;
 extern const std::span<const CommandSpec> kDropCommands;
 extern const std::span<const CommandSpec> kDocumentCommands;
 extern const std::span<const CommandSpec> kSearchCommands;
+extern const std::span<const CommandSpec> kProfileCommands;
 extern const std::span<const CommandSpec> kAggregateCommands;
 
 }  // namespace keel::search

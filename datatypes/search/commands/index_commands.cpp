@@ -79,6 +79,7 @@ Status ft_alter(Context& cx) {
 Status ft_info(Context& cx) {
     KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
     catch_up_briefly(cx, *index);
+    if (must_fan_out(cx) || query_payload(cx)) return run_cluster_info(cx, index);
     write_info_reply(*index, cx.keyspace.search->cursors, cx.keyspace.search->memory_state() == MemoryState::exhausted,
                      cx.reply());
     return {};
@@ -176,6 +177,7 @@ constexpr CommandSpec kIndexSpecs[] = {
      .arity = exactly(2),
      .flags = Flag::readonly,
      .categories = Category::search,
+     .fan_out = ft_info,
      .group = Group::search,
      .since = "8.0.0",
      .complexity = "O(1)",

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // FT.SEARCH.
-#include "conf/settings/search.h"
-#include "datatypes/search/commands/common.h"
+#include "datatypes/search/commands/parsed_query.h"
+#include "datatypes/search/distributed/search_parts.h"
 #include "datatypes/search/replies/search_reply.h"
 
 namespace keel::search {
@@ -16,15 +16,28 @@ Steps answer_search(Execution& execution, const SearchRequest& request, Reply& r
     KEEL_AWAIT(write_search_reply(execution, request, page, reply));
 }
 
-Status ft_search(Context& cx) {
-    KEEL_TRY(std::shared_ptr<Index> index, next_queried_index(cx));
-    KEEL_TRY(SearchRequest request, parse_search(cx.args, index->definition(), cx.settings.search.default_dialect));
-    const std::optional<std::int64_t> timeout_ms = request.options.timeout_ms;
-    return run_query(cx, std::move(index), timeout_ms,
-                     [request = std::move(request)](Execution& execution, Reply& reply) {
-                         return answer_search(execution, request, reply);
-                     });
-}
+class SearchQuery final : public ParsedQuery {
+  public:
+    explicit SearchQuery(SearchRequest request) : request_(std::move(request)) {}
+
+    [[nodiscard]] ScoredQuery scored() const override {
+        return {request_.query, request_.options, score_use(request_)};
+    }
+
+    Steps answer(Execution& execution, const std::shared_ptr<const Parts>& parts, Reply& reply) const override {
+        return parts != nullptr ? merge_search_parts(execution, request_, parts->list, reply)
+                                : answer_search(execution, request_, reply);
+    }
+
+    Steps write_part(Execution& execution, PartOutput& out) const override {
+        return write_search_part(execution, request_, out);
+    }
+
+  private:
+    SearchRequest request_;
+};
+
+Status ft_search(Context& cx) { return run_parsed_query(cx, read_search_query); }
 
 constexpr CommandSpec kSearchSpecs[] = {
     {.name = "ft.search",
@@ -32,6 +45,7 @@ constexpr CommandSpec kSearchSpecs[] = {
      .arity = at_least(3),
      .flags = Flag::readonly | Flag::touches_arbitrary_keys | Flag::uses_index,
      .categories = Category::search,
+     .fan_out = ft_search,
      .group = Group::search,
      .since = "8.0.0",
      .complexity = "O(N) where N is the number of matches",
@@ -47,6 +61,11 @@ constexpr CommandSpec kSearchSpecs[] = {
 };
 
 }  // namespace
+
+Result<QueryPointer> read_search_query(Context& cx, const Definition& definition) {
+    KEEL_TRY(SearchRequest request, parse_search(cx.args, definition, default_dialect(cx)));
+    return QueryPointer{std::make_shared<const SearchQuery>(std::move(request))};
+}
 
 const std::span<const CommandSpec> kSearchCommands = kSearchSpecs;
 

@@ -60,7 +60,7 @@ Steps Execution::run(Attempt attempt) {
         if (status_ || !status_.error().is(kMustRestart)) break;
         ++catalog_.counters.restarts;
         status_ = {};
-        charged_bytes_ = 0;
+        charged_bytes_ = complete_selections = 0;
     }
     if (is_partial_ || (!status_ && status_.error().is(kQueryTimeout))) ++catalog_.counters.timeouts;
 }

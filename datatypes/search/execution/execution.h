@@ -21,6 +21,9 @@ namespace keel::search {
 
 inline constexpr ErrorText kQueryTimeout{"Timeout limit was reached"};
 
+class Statistics;
+struct Profile;
+
 class Execution {
   public:
     using Attempt = std::function<Steps(Execution&)>;
@@ -47,6 +50,7 @@ class Execution {
 
     [[nodiscard]] const Index& index() const { return *index_; }
     [[nodiscard]] const Clock& clock() const { return clock_; }
+    [[nodiscard]] std::int64_t elapsed_us() const { return clock_.steady_us() - started_us_; }
     [[nodiscard]] const Limits& limits() const { return limits_; }
     [[nodiscard]] Reader& reader() const { return *reader_; }
     [[nodiscard]] const std::shared_ptr<Reader>& shared_reader() const { return reader_; }
@@ -60,11 +64,16 @@ class Execution {
     }
     // If it returns true, the caller stops looking for matches, and the reply is marked as partial.
     [[nodiscard]] bool must_truncate() { return is_partial_ = is_late_; }
+    void mark_partial() { is_partial_ = true; }
     [[nodiscard]] bool is_partial() const { return is_partial_; }
     // Before Reader::open(): `while (execution.awaits(doc)) co_await kEndOfStep;`
     [[nodiscard]] bool awaits(DocId doc) {
         return is_waiting_ = !limits_.blocks && !is_uninterrupted_ && !reader_->prefetch(doc);
     }
+
+    const Statistics* statistics = nullptr;  // of all shards. Null: scores use those of the index
+    Profile* profile = nullptr;
+    std::size_t complete_selections = 0;  // that have ended before the result became partial
 
   private:
     Steps wait_for_index();
@@ -73,6 +82,7 @@ class Execution {
     Catalog& catalog_;
     std::shared_ptr<Index> index_;
     const Clock& clock_;
+    std::int64_t started_us_ = clock_.steady_us();
     Limits limits_;
     std::shared_ptr<Reader> reader_;
     Status status_;

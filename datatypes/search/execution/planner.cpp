@@ -30,9 +30,28 @@ Planner::Planner(Execution& execution, const QueryOptions& options, const Scorin
       scoring_(scoring),
       distances_(distances) {}
 
-Steps Planner::plan(const QueryNode& root, MatcherPtr& out) { return plan(root, {1, contents_.size()}, out); }
+Steps Planner::plan(const QueryNode& root, Profile::Iterator* measured, MatcherPtr& out) {
+    measured_ = measured;
+    Steps steps = plan(root, Scope{1, contents_.size()}, out);
+    if (measured == nullptr) return steps;
+    measured->children.clear();
+    return execution_.profile->measure(std::move(steps), execution_.profile->planning_us);
+}
 
 Steps Planner::plan(const QueryNode& node, Scope scope, MatcherPtr& out) {
+    return measured_ != nullptr ? plan_measured(node, scope, out) : plan_operator(node, scope, out);
+}
+
+Steps Planner::plan_measured(const QueryNode& node, Scope scope, MatcherPtr& out) {
+    Profile::Iterator* const parent = measured_;
+    measured_ = &parent->children.emplace_back(Profile::Iterator{iterator_type(node.kind)});
+    KEEL_AWAIT(plan_operator(node, scope, out));
+    measured_->estimate = std::min(out->max_matches, contents_.size());
+    out = measure_matcher(std::move(out), execution_.clock(), *measured_);
+    measured_ = parent;
+}
+
+Steps Planner::plan_operator(const QueryNode& node, Scope scope, MatcherPtr& out) {
     constexpr double kMaxWeight = 1e100;  // so that no score is NaN
     scope.weight = std::min(scope.weight * std::min(node.weight, kMaxWeight), kMaxWeight);
     ++operands_;
@@ -92,30 +111,33 @@ FieldWeights Planner::weights_of(const QueryNode& node, bool is_for_stems) {
     return weights;
 }
 
-void Planner::add_term(TermMatcher& matcher, const Term* term, FieldWeights fields, bool may_copy) {
-    if (term == nullptr) return;
-    const TermMatcher::Cost cost = matcher.add(*term, fields, may_copy);
+// Returns the number of documents with the term, on all shards. `term` is null if this one has none.
+std::size_t Planner::add_term(TermMatcher& matcher, TermName name, const Term* term, FieldWeights fields,
+                              bool may_copy) {
+    std::size_t documents = term != nullptr ? term->documents : 0;
+    if (const Statistics* const all = execution_.statistics; all != nullptr && all->keys().size() != 0) {
+        if (const auto id = all->keys().find(name.key())) documents = all->count(*id);
+    }
+    if (term == nullptr) return documents;
+    const TermMatcher::Cost cost = matcher.add(*term, scoring_.idf(documents), fields, may_copy);
     execution_.charge(cost.bytes);
     cost_ns_ += static_cast<double>(cost.ns);
     ++terms_;
+    if (measured_ != nullptr && ++measured_->term_count <= Profile::Iterator::kMaxListedTerms)
+        execution_.charge(measured_->terms.emplace_back(name.text, term->documents).first.capacity());
+    return documents;
 }
 
 void Planner::add_word(const QueryNode& node, TermMatcher& matcher) {
-    const TextIndex& text = contents_.text();
-    const std::string& word = node.patterns.front().text;
-    const FieldWeights fields = weights_of(node, false);
-    add_term(matcher, (word.empty() ? text.derived() : text.words()).find(word), fields);
-    const std::size_t with_word = matcher.shared_documents = matcher.max_matches;
-    if (node.is_verbatim || word.empty()) return;
-    const Synonyms& synonyms = execution_.reader().index().synonyms();
-    if (const auto found = synonyms.find(word); found != synonyms.end()) {
-        for (const std::string& group : found->second)
-            add_term(matcher, text.derived().find(synonym_term(group)), fields);
+    const WordTerms terms = terms_of_word(execution_.reader(), node, options_);
+    std::size_t with_word = 0;
+    std::size_t with_others = 0;
+    for (const WordTerm& one : terms) {
+        const Term* const term = dictionary_of(contents_, one.dictionary).find(one.text);
+        (&one == terms.data() ? with_word : with_others) +=
+            add_term(matcher, {one.dictionary, one.text}, term, weights_of(node, one.is_stem));
     }
-    const Bytes stem = stem_of(word, options_.language.value_or(schema_.definition().language));
-    add_term(matcher, text.derived().find(stem_term(stem)), fields);
-    if (stem != word) add_term(matcher, text.words().find(stem), weights_of(node, true));
-    matcher.shared_documents = std::max(with_word, matcher.max_matches - (stem != word ? with_word : 0));
+    matcher.shared_documents = terms.back().is_stem ? std::max(with_word, with_others) : with_word + with_others;
 }
 
 Steps Planner::plan_terms(const QueryNode& node, double weight, MatcherPtr& out) {
@@ -127,13 +149,16 @@ Steps Planner::plan_terms(const QueryNode& node, double weight, MatcherPtr& out)
     auto& matcher = static_cast<TermMatcher&>(*out);
     if (is_exact_word) co_return add_word(node, matcher);
 
-    const Dictionary& dictionary = is_word ? contents_.text().words() : contents_.field(node.field).tags->dictionary();
+    const FieldId source = is_word ? TermName::kWords : node.field;
+    const Dictionary& dictionary = dictionary_of(contents_, source);
     const FieldWeights fields = is_word ? weights_of(node, false) : kTagWeights;
-    const auto add = [&](const Term& term) { add_term(matcher, &term, fields, true); };
+    const auto add = [&](TermId id) {
+        add_term(matcher, {source, dictionary.names().name(id)}, &dictionary[id], fields, true);
+    };
     const std::size_t earlier_terms = terms_;
     for (const Pattern& pattern : node.patterns) {
         if (pattern.kind == Pattern::Kind::exact)
-            add_term(matcher, dictionary.find(pattern.text), fields, true);
+            add_term(matcher, {source, pattern.text}, dictionary.find(pattern.text), fields, true);
         else
             KEEL_AWAIT(dictionary.expand(pattern, add));
         if (pattern.kind != Pattern::Kind::exact || meter_.add(pattern.text.size())) co_await kEndOfStep;

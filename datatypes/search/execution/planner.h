@@ -6,6 +6,8 @@
 
 #include <map>
 
+#include "datatypes/search/execution/profile.h"
+#include "datatypes/search/execution/statistics.h"
 #include "datatypes/search/execution/term_matcher.h"
 #include "datatypes/search/execution/value_matchers.h"
 #include "datatypes/search/execution/vector_search.h"
@@ -20,7 +22,8 @@ class Planner {
   public:
     Planner(Execution& execution, const QueryOptions& options, const Scoring& scoring, DistancesByClause& distances);
 
-    Steps plan(const QueryNode& root, MatcherPtr& out);
+    // With a profile, the operator becomes the only child of `measured`.
+    Steps plan(const QueryNode& root, Profile::Iterator* measured, MatcherPtr& out);
     Steps list_documents(const Distances& distances, MatcherPtr& out);
     Steps list_keys(const std::vector<std::string>& keys, MatcherPtr& out);
 
@@ -37,12 +40,15 @@ class Planner {
     };
 
     Steps plan(const QueryNode& node, Scope scope, MatcherPtr& out);
+    Steps plan_measured(const QueryNode& node, Scope scope, MatcherPtr& out);
+    Steps plan_operator(const QueryNode& node, Scope scope, MatcherPtr& out);
     Steps plan_operands(const QueryNode& node, Scope scope, MatcherPtr& out);
     Steps plan_terms(const QueryNode& node, double weight, MatcherPtr& out);
     Steps plan_range(const QueryNode& node, std::size_t candidates, MatcherPtr& out);
     Steps plan_vector_range(const VectorClause& clause, MatcherPtr& out);
     void add_word(const QueryNode& node, TermMatcher& matcher);
-    void add_term(TermMatcher& matcher, const Term* term, FieldWeights fields, bool may_copy = false);
+    std::size_t add_term(TermMatcher& matcher, TermName name, const Term* term, FieldWeights fields,
+                         bool may_copy = false);
     FieldWeights weights_of(const QueryNode& node, bool is_for_stems);
 
     Execution& execution_;
@@ -52,6 +58,7 @@ class Planner {
     const Scoring& scoring_;
     DistancesByClause& distances_;
     std::map<std::pair<const void*, bool>, std::vector<double>> weights_;
+    Profile::Iterator* measured_ = nullptr;  // the operator that is being planned
     StepMeter meter_;
     double cost_ns_ = 0;
     std::size_t operands_ = 0;

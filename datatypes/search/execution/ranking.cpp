@@ -46,7 +46,7 @@ class Ranking {
 
     Steps run() {
         if (const Status chosen = choose_order(); !chosen) co_await execution_.fail(chosen.error());
-        const bool is_scored = capacity_ != 0 && (request_.has_scores || (!request_.sort_by && clause_ == nullptr));
+        const bool is_scored = score_use(request_) != ScoreUse::none;
         const auto collect = [this](DocId page, const Mask& docs, const Scores& scores) {
             add_window(page, docs, scores);
         };
@@ -54,8 +54,7 @@ class Ranking {
         if (tags_ != nullptr)
             selection_.collector_ns = kTextComparisonNs * static_cast<double>(std::bit_width(capacity_));
         KEEL_AWAIT(selection_.run(Selection::Scored{is_scored}, collect));
-        if (unread_) KEEL_AWAIT(read_sort_values());
-        KEEL_AWAIT(sort_in_steps(std::span{out_.hits}, 0, out_.hits.size(), Order{this}));
+        KEEL_AWAIT(as_processor(execution_.profile, "Sorter", std::min(out_.total, capacity_), sort()));
         out_.distances = std::move(selection_.distances);
     }
 
@@ -69,6 +68,18 @@ class Ranking {
             return order != 0 ? order < 0 : a.doc < b.doc;
         }
     };
+
+    Steps sort() {
+        if (unread_) KEEL_AWAIT(read_sort_values());
+        KEEL_AWAIT(sort_in_steps(std::span{out_.hits}, 0, out_.hits.size(), Order{this}));
+        if (!out_.sort_texts || is_numeric_ || (tags_ == nullptr && !unread_)) co_return;
+        StepMeter meter;
+        for (const Hit& hit : out_.hits) {
+            const Bytes text = hit.text == kNoSortValue ? "" : text_of(hit.text);
+            execution_.charge(out_.sort_texts->emplace_back(folds_case_ ? fold_case(text, scratch_[0]) : text).size());
+            if (meter.add(text.size())) co_await kEndOfStep;
+        }
+    }
 
     Status choose_order() {
         if (!request_.sort_by) {
@@ -232,6 +243,12 @@ class Ranking {
 };
 
 }  // namespace
+
+ScoreUse score_use(const SearchRequest& request) {
+    if (request.limit == 0) return ScoreUse::none;
+    if (request.has_scores) return ScoreUse::value;
+    return request.sort_by || request.query.nearest ? ScoreUse::none : ScoreUse::order;
+}
 
 Steps rank(Execution& execution, const SearchRequest& request, ResultPage& out) {
     Ranking ranking{execution, request, out};

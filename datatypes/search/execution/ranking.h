@@ -23,7 +23,11 @@ struct ResultPage {
     std::size_t total = 0;
     std::vector<Hit> hits;  // including those before the offset
     DistancesByClause distances;
+    // If the caller has created it, and the hits are sorted by strings: each one as it was compared.
+    std::optional<std::deque<std::string>> sort_texts;
 };
+
+[[nodiscard]] ScoreUse score_use(const SearchRequest& request);
 
 // The reader must be frozen.
 Steps rank(Execution& execution, const SearchRequest& request, ResultPage& out);

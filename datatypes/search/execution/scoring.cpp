@@ -2,6 +2,7 @@
 #include "datatypes/search/execution/scoring.h"
 
 #include <cmath>
+#include "datatypes/search/execution/statistics.h"
 
 namespace keel::search {
 
@@ -14,15 +15,17 @@ bool is_standard_bm25(Scorer scorer) { return scorer <= Scorer::bm25std_stem; }
 
 }  // namespace
 
-Scoring::Scoring(const Contents& contents, const Definition& definition, const QueryOptions& options)
+Scoring::Scoring(const Contents& contents, const Definition& definition, const QueryOptions& options,
+                 const Statistics* statistics)
     : contents_(contents),
       definition_(definition),
+      documents_(statistics != nullptr ? statistics->documents : contents.size()),
       scorer_(options.scorer),
       tanh_factor_(options.tanh_factor),
       has_frequencies_(definition.has_frequencies) {
     constexpr double kMinLength = 1e-9;
-    const double mean_length =
-        contents.text().total_length() / static_cast<double>(std::max<std::size_t>(contents.size(), 1));
+    const double length = statistics != nullptr ? statistics->text_length : contents.text().total_length();
+    const double mean_length = length / static_cast<double>(std::max<std::size_t>(documents_, 1));
     if (scorer_ == Scorer::bm25) {
         saturation_ = kBm25K1 * (0.5 + 0.5 * mean_length);
     } else if (is_standard_bm25(scorer_)) {
@@ -34,7 +37,7 @@ Scoring::Scoring(const Contents& contents, const Definition& definition, const Q
 double Scoring::unit_idf() const { return is_standard_bm25(scorer_) ? kBm25K1 + 1 : 1; }
 
 double Scoring::idf(std::size_t documents_with_term) const {
-    const auto all = static_cast<double>(contents_.size());
+    const auto all = static_cast<double>(documents_);
     const double some = std::min(all, static_cast<double>(documents_with_term));
     if (is_standard_bm25(scorer_)) return unit_idf() * std::log(1 + (all - some + 0.5) / (some + 0.5));
     return scorer_ == Scorer::dismax ? 1 : std::logb(1 + (all + 1) / std::max(some, 1.0));

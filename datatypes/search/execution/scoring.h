@@ -9,9 +9,13 @@
 
 namespace keel::search {
 
+class Statistics;
+
 class Scoring {
   public:
-    Scoring(const Contents& contents, const Definition& definition, const QueryOptions& options);
+    // Without `statistics`, those of the contents apply.
+    Scoring(const Contents& contents, const Definition& definition, const QueryOptions& options,
+            const Statistics* statistics);
 
     [[nodiscard]] Scorer scorer() const { return scorer_; }
     // Both include the constant factor of BM25.
@@ -35,6 +39,7 @@ class Scoring {
 
     const Contents& contents_;
     const Definition& definition_;
+    const std::size_t documents_;
     const Scorer scorer_;
     const double tanh_factor_;
     const bool has_frequencies_;

@@ -36,11 +36,35 @@ Selection::Selection(Execution& execution, const Query& query, const QueryOption
     : execution_(execution),
       query_(query),
       options_(options),
-      scoring_(execution.reader().contents(), execution.reader().schema().definition(), options) {}
+      scoring_(execution.reader().contents(), execution.reader().schema().definition(), options, execution.statistics) {
+}
 
 Steps Selection::run(Scored scored, Collector collect) {
+    return execution_.profile != nullptr ? select_measured(scored, collect) : select(scored, collect);
+}
+
+Steps Selection::select_measured(Scored scored, Collector collect) {
+    Profile& profile = *execution_.profile;
+    Profile::Processor& processor = profile.add_processor("Index");
+    Profile::Iterator root{"VECTOR"};
+    measured_ = &root;
+    const auto count = [&](DocId page, const Mask& docs, const Scores& scores) {
+        processor.rows += docs.count();
+        collect(page, docs, scores);
+    };
+    KEEL_AWAIT(profile.measure(select(scored, count), processor.time_us));
+    measured_ = nullptr;
+    root.time_us = processor.time_us;
+    root.matches = processor.rows;
+    if (query_.nearest) root.estimate = query_.nearest->count;
+    profile.roots.push_back(std::move(query_.nearest ? root : root.children.front()));
+}
+
+Steps Selection::select(Scored scored, Collector collect) {
     if (query_.nearest) KEEL_AWAIT(find_nearest_matches());
-    if (scored == Scored::yes && options_.scorer == Scorer::bm25std_norm) {
+    if (scored == Scored::yes && execution_.statistics != nullptr) {
+        max_score_ = execution_.statistics->max_score;
+    } else if (scored == Scored::yes && options_.scorer == Scorer::bm25std_norm) {
         double best = 0;
         const auto find_best = [&best](DocId, const Mask& docs, const Scores& scores) {
             docs.each([&](std::uint32_t at) { best = std::max(best, scores[at]); });
@@ -49,6 +73,7 @@ Steps Selection::run(Scored scored, Collector collect) {
         max_score_ = best;
     }
     KEEL_AWAIT(evaluate(scored, collect));
+    if (!execution_.is_partial()) ++execution_.complete_selections;
 }
 
 Steps Selection::find_nearest_matches() {
@@ -73,7 +98,7 @@ Steps Selection::evaluate(Scored scored, Collector collect) {
     Planner planner{execution_, options_, scoring_, distances};
     std::vector<MatcherPtr> operands;
     if (nearest_ == nullptr || (scored == Scored::yes && query_.root.kind != QueryNode::Kind::all))
-        KEEL_AWAIT(planner.plan(query_.root, operands.emplace_back()));
+        KEEL_AWAIT(planner.plan(query_.root, nearest_ == nullptr ? measured_ : nullptr, operands.emplace_back()));
     if (nearest_ != nullptr) {
         KEEL_AWAIT(planner.list_documents(*nearest_, operands.emplace_back()));
     } else if (options_.in_keys) {
@@ -105,7 +130,8 @@ Steps Selection::run_windows(const Planner& planner, Matcher& root, Matcher* sco
         if (!docs.empty()) {
             if (scored != nullptr) scoring_.score(*scored, window, docs, scores_);
             if (scored != nullptr && options_.scorer == Scorer::hamming) KEEL_AWAIT(score_payloads(page, docs));
-            if (max_score_ > 0) docs.each([this](std::uint32_t at) { scores_[at] /= max_score_; });
+            if (max_score_ > 0)
+                docs.each([this](std::uint32_t at) { scores_[at] = std::min(scores_[at] / max_score_, 1.0); });
             collect(page, docs, scores_);
             spent_ns += collector_ns * docs.count();
         }

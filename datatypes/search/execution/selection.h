@@ -31,6 +31,8 @@ class Selection {
     double collector_ns = 16;
 
   private:
+    Steps select(Scored scored, Collector collect);
+    Steps select_measured(Scored scored, Collector collect);
     Steps find_nearest_matches();
     Steps evaluate(Scored scored, Collector collect);
     Steps run_windows(const Planner& planner, Matcher& root, Matcher* scored, Collector collect);
@@ -42,6 +44,7 @@ class Selection {
     const Scoring scoring_;
     const Distances* nearest_ = nullptr;
     double max_score_ = 0;  // if the scores are divided by it
+    Profile::Iterator* measured_ = nullptr;
     Scores scores_;
 };
 

@@ -4,8 +4,7 @@
 namespace keel::search {
 
 // Returns the number of occurrences.
-std::size_t TermMatcher::copy(const Term& term, FieldWeights fields) {
-    const auto idf = static_cast<float>(scoring_.idf(term.documents));
+std::size_t TermMatcher::copy(const Term& term, float idf, FieldWeights fields) {
     const std::uint32_t first = copied_count_;
     Postings::Cursor{term.postings}.read_until(kNoDoc, [&](Occurrence one) {
         if (fields[one.place & (fields.size() - 1)] < 0) return;
@@ -16,7 +15,7 @@ std::size_t TermMatcher::copy(const Term& term, FieldWeights fields) {
     return copied_count_ - first;
 }
 
-TermMatcher::Cost TermMatcher::add(const Term& term, FieldWeights fields, bool may_copy) {
+TermMatcher::Cost TermMatcher::add(const Term& term, double idf, FieldWeights fields, bool may_copy) {
     constexpr std::size_t kMaxSmallHeap = 64;
     constexpr std::size_t kMaxRareOccurrences = 128;
     constexpr std::size_t kMaxCopies = 4'000'000;
@@ -24,9 +23,9 @@ TermMatcher::Cost TermMatcher::add(const Term& term, FieldWeights fields, bool m
     max_matches += term.documents;
     const std::size_t occurrences = std::max<std::size_t>(term.documents, term.postings.estimated_size());
     if (may_copy && heap_.size() >= kMaxSmallHeap && occurrences <= kMaxRareOccurrences && copied_count_ < kMaxCopies)
-        return {sizeof(Copied) * copy(term, fields), 4 * kOccurrenceNs * occurrences};
+        return {sizeof(Copied) * copy(term, static_cast<float>(idf), fields), 4 * kOccurrenceNs * occurrences};
     const auto id = static_cast<std::uint32_t>(heap_.size());
-    const Source& source = sources_.edit(id) = {Postings::Cursor{term.postings}, fields, scoring_.idf(term.documents)};
+    const Source& source = sources_.edit(id) = {Postings::Cursor{term.postings}, fields, idf};
     heap_.push_back(std::uint64_t{source.cursor.doc()} << 32 | id);
     std::push_heap(heap_.begin(), heap_.end(), std::greater<>{});
     const auto levels = static_cast<std::size_t>(std::bit_width(id));

@@ -29,7 +29,7 @@ class TermMatcher final : public Matcher {
         std::size_t ns;  // of all windows together
     };
     // Before the first seek(). A copied term must have the fields of the first one.
-    Cost add(const Term& term, FieldWeights fields, bool may_copy);
+    Cost add(const Term& term, double idf, FieldWeights fields, bool may_copy);
 
     DocId seek(DocId from) override;
     void filter(const Window& window, Mask& mask) override;
@@ -61,7 +61,7 @@ class TermMatcher final : public Matcher {
 
     [[nodiscard]] DocId next_doc() const { return heap_.empty() ? kNoDoc : static_cast<DocId>(heap_.front() >> 32); }
     Source& next_source() { return sources_.edit(static_cast<std::uint32_t>(heap_.front())); }
-    std::size_t copy(const Term& term, FieldWeights fields);
+    std::size_t copy(const Term& term, float idf, FieldWeights fields);
     void read_copies(DocId page, const Mask& wanted, Mask& matched);
     void reorder_next(DocId doc);
     void read(Source& source, DocId end, const Mask& wanted, Mask& matched);

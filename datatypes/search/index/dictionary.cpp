@@ -8,11 +8,11 @@ const Term* Dictionary::find(Bytes name) const {
     return id && terms_[*id].documents != 0 ? &terms_[*id] : nullptr;
 }
 
-Steps Dictionary::expand(const Pattern& pattern, absl::FunctionRef<void(const Term&)> visit) const {
+Steps Dictionary::expand(const Pattern& pattern, absl::FunctionRef<void(TermId)> visit) const {
     StepMeter meter;
     const auto test = [&](TermId id) {
         const bool is_match = pattern.matches(names_.name(id)) && terms_[id].documents != 0;
-        if (is_match) visit(terms_[id]);
+        if (is_match) visit(id);
         return meter.add(names_.name(id).size() + (is_match ? 16 * std::min(terms_[id].documents, 128U) : 0));
     };
     const Bytes prefix = pattern.fixed_prefix();

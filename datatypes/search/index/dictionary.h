@@ -37,7 +37,7 @@ class Dictionary {
     // Null unless it has postings.
     [[nodiscard]] const Term* find(Bytes name) const;
     // Visits all terms with postings that match.
-    Steps expand(const Pattern& pattern, absl::FunctionRef<void(const Term&)> visit) const;
+    Steps expand(const Pattern& pattern, absl::FunctionRef<void(TermId)> visit) const;
     // The ids of the terms with postings, in the order of their names.
     Steps list(std::vector<TermId>& ids) const;
     // The pairs of a term and a document.

@@ -2,6 +2,7 @@
 //
 // Writes the rows of an aggregation as they arrive, and then puts the header, which counts them, in front.
 #include "datatypes/search/replies/aggregate_reply.h"
+#include "datatypes/search/replies/search_reply.h"
 
 namespace keel::search {
 namespace {
@@ -33,12 +34,8 @@ class AggregateReplyWriter {
         const Value* value;
     };
 
-    [[nodiscard]] bool is_resp3() const { return reply_.protocol() == 3; }
-
-    Reply& name(Bytes key) {
-        reply_.simple(key);
-        return reply_;
-    }
+    [[nodiscard]] bool is_hybrid() const { return aggregation_.plan().hybrid && !aggregation_.plan().cursor; }
+    [[nodiscard]] bool wraps_rows() const { return reply_.protocol() == 3 && !is_hybrid(); }
 
     std::suspend_always end_step() {
         const bool is_too_large = aggregation_.memory() + reply_.output().bytes() > kMaxQueryBytes;
@@ -65,9 +62,9 @@ class AggregateReplyWriter {
     Steps write_batch() {
         for (std::size_t row = 0; row < pipeline_.batch().size; ++row) {
             collect_cells(row);
-            if (is_resp3()) {
+            if (wraps_rows()) {
                 reply_.map(2);
-                name("extra_attributes");
+                reply_.simple("extra_attributes");
             }
             reply_.map(cells_.size());
             for (const Cell& cell : cells_) {
@@ -75,7 +72,7 @@ class AggregateReplyWriter {
                 KEEL_AWAIT(write_value(*cell.value));
                 if (meter_.add(cell.name.size() + cell.value->bytes())) co_await end_step();
             }
-            if (is_resp3()) name("values").empty_array();
+            if (wraps_rows()) named(reply_, "values").empty_array();
         }
     }
 
@@ -104,21 +101,24 @@ class AggregateReplyWriter {
 
     void enclose_rows(std::size_t count) {
         OutputBuffer rows = std::exchange(reply_.output(), {});
-        const auto total = static_cast<std::int64_t>(pipeline_.total());
+        if (is_hybrid()) return enclose_hybrid_rows(count, std::move(rows));
         if (aggregation_.plan().cursor) reply_.array(2);
-        if (!is_resp3()) {
-            reply_.array(1 + count);
-            reply_.integer(total);
-            return reply_.output().append(std::move(rows));
-        }
-        reply_.map(5);
-        name("attributes").empty_array();
-        name("format").simple("STRING");
-        name("results").array(count);
+        begin_results(pipeline_.total(), count, 1, reply_);
         reply_.output().append(std::move(rows));
-        name("total_results").integer(total);
-        name("warning").array(aggregation_.is_partial() ? 1 : 0);
-        if (aggregation_.is_partial()) reply_.simple(kQueryTimeout.text);
+        end_results(pipeline_.total(), aggregation_.is_partial(), reply_);
+    }
+
+    void enclose_hybrid_rows(std::size_t count, OutputBuffer rows) {
+        static constexpr Bytes kWarnings[] = {"Timeout limit was reached (SEARCH)", "Timeout limit was reached (VSIM)"};
+        const auto warnings =
+            std::span{kWarnings}.subspan(std::min(execution_.complete_selections, std::size(kWarnings)));
+        reply_.map(4);
+        named(reply_, "total_results").integer(static_cast<std::int64_t>(pipeline_.total()));
+        named(reply_, "results").array(count);
+        reply_.output().append(std::move(rows));
+        named(reply_, "warnings").array(warnings.size());
+        for (const Bytes warning : warnings) reply_.simple(warning);
+        named(reply_, "execution_time").number(static_cast<double>(execution_.elapsed_us()) / 1000);
     }
 
     Execution& execution_;

@@ -4,6 +4,8 @@
 //
 //     RESP2   [total, [name, value, ...], ...]
 //     RESP3   {attributes, format, results: [{extra_attributes: {name: value}, values}], total_results, warning}
+//
+// FT.HYBRID has {total_results, results: [{name: value}], warnings, execution_time} in both protocols.
 #pragma once
 
 #include "datatypes/search/aggregation/aggregation.h"

@@ -25,9 +25,7 @@ class SearchReplyWriter {
         if (request.highlighting) highlighter_.emplace(reader_.schema(), reader_.index().synonyms(), request);
     }
 
-    Steps write() {
-        const std::span<const Hit> hits = std::span{page_.hits}.subspan(std::min(request_.offset, page_.hits.size()));
-        write_header(hits.size());
+    Steps write(std::span<const Hit> hits, HitWritten on_hit) {
         for (std::size_t i = 0; i < hits.size(); ++i) {
             if (i % Reader::kBatch == 0) prefetch(hits.subspan(i, std::min(Reader::kBatch, hits.size() - i)));
             while (reads_values_ && execution_.awaits(hits[i].doc)) co_await kEndOfStep;
@@ -35,13 +33,10 @@ class SearchReplyWriter {
             if (const Status written = write_hit(hits[i]); !written) co_await execution_.fail(written.error());
             if (!unmarked_.empty()) KEEL_AWAIT(write_highlighted());
             if (is_map_) name("values").empty_array();
+            on_hit(i, reply_.output().bytes() - start);
             execution_.charge(reply_.output().bytes() - start);
             if (meter_.add(reply_.output().bytes() - start + 32 * fields_.size())) co_await kEndOfStep;
         }
-        if (!is_map_) co_return;
-        name("total_results").integer(static_cast<std::int64_t>(page_.total));
-        name("warning").array(execution_.is_partial() ? 1 : 0);
-        if (execution_.is_partial()) reply_.simple(kQueryTimeout.text);
     }
 
   private:
@@ -93,29 +88,13 @@ class SearchReplyWriter {
         return reply_;
     }
 
-    [[nodiscard]] std::size_t parts_per_hit() const {
-        return std::size_t{1} + request_.has_scores + request_.has_payloads + request_.has_sort_keys +
-               request_.has_content;
-    }
-
-    void write_header(std::size_t count) {
-        if (!is_map_) {
-            reply_.array(1 + count * parts_per_hit());
-            return reply_.integer(static_cast<std::int64_t>(page_.total));
-        }
-        reply_.map(5);
-        name("attributes").empty_array();
-        name("format").simple("STRING");
-        name("results").array(count);
-    }
-
     void write_optional(Bytes key, std::optional<Bytes> text) { text ? name(key).bulk(*text) : name(key).null(); }
 
     Status write_hit(const Hit& hit) {
         if (reads_values_) {
             KEEL_TRY(document_, reader_.open(hit.doc));
         }
-        if (is_map_) reply_.map(parts_per_hit() + 1);
+        if (is_map_) reply_.map(parts_per_hit(request_) + 1);
         name("id").bulk(reader_.key(hit.doc));
         if (request_.has_scores) name("score").number(hit.score);
         if (request_.has_payloads) write_optional("payload", reader_.schema().payload_of(*document_, scratch_));
@@ -208,9 +187,41 @@ class SearchReplyWriter {
 
 }  // namespace
 
-Steps write_search_reply(Execution& execution, const SearchRequest& request, const ResultPage& page, Reply& reply) {
+std::size_t parts_per_hit(const SearchRequest& request) {
+    return std::size_t{1} + request.has_scores + request.has_payloads + request.has_sort_keys + request.has_content;
+}
+
+void begin_results(std::size_t total, std::size_t count, std::size_t parts, Reply& reply) {
+    if (reply.protocol() != 3) {
+        reply.array(1 + count * parts);
+        return reply.integer(static_cast<std::int64_t>(total));
+    }
+    reply.map(5);
+    named(reply, "attributes").empty_array();
+    named(reply, "format").simple("STRING");
+    named(reply, "results").array(count);
+}
+
+void end_results(std::size_t total, bool is_partial, Reply& reply) {
+    if (reply.protocol() != 3) return;
+    named(reply, "total_results").integer(static_cast<std::int64_t>(total));
+    named(reply, "warning").array(is_partial ? 1 : 0);
+    if (is_partial) reply.simple(kQueryTimeout.text);
+}
+
+Steps write_hits(Execution& execution, const SearchRequest& request, const ResultPage& page, Reply& reply,
+                 HitWritten on_hit) {
+    const std::span<const Hit> hits = std::span{page.hits}.subspan(std::min(request.offset, page.hits.size()));
     SearchReplyWriter writer{execution, request, page, reply};
-    KEEL_AWAIT(writer.write());
+    KEEL_AWAIT(as_processor(execution.profile, "Loader", hits.size(), writer.write(hits, on_hit)));
+}
+
+Steps write_search_reply(Execution& execution, const SearchRequest& request, const ResultPage& page, Reply& reply) {
+    const auto ignore = [](std::size_t, std::size_t) {};
+    begin_results(page.total, page.hits.size() - std::min(request.offset, page.hits.size()), parts_per_hit(request),
+                  reply);
+    KEEL_AWAIT(write_hits(execution, request, page, reply, ignore));
+    end_results(page.total, execution.is_partial(), reply);
 }
 
 }  // namespace keel::search

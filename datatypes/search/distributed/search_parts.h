@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// FT.SEARCH in a cluster. Each shard sends its first `offset + limit` hits as the client would receive them, and the
+// coordinator copies those of the page. With KNN in another order than by distance, a shard sends all of its nearest.
+//
+//     head    | total | count | for each hit: sort key, has no value, sort text, distance, id, bytes of its row |
+//
+// Ties follow the order of the parts, and then that of the shard.
+#pragma once
+
+#include "datatypes/search/distributed/rounds.h"
+
+namespace keel::search {
+
+// The reader must be frozen.
+Steps write_search_part(Execution& execution, SearchRequest request, PartOutput& out);
+Steps merge_search_parts(Execution& execution, const SearchRequest& request, std::span<const Part> parts, Reply& reply);
+
+}  // namespace keel::search
