@@ -159,7 +159,7 @@ set(KEEL_JOINED_FOLDERS
   "tests/datatypes/hnsw tests/datatypes/vector_set"
   "tests/datatypes/search tests/datatypes/search/index tests/datatypes/search/execution tests/datatypes/search/commands"
   "tests/datatypes/search/text tests/datatypes/search/parsing tests/datatypes/search/versions"
-  "tests/datatypes/search/expression tests/datatypes/search/aggregation"
+  "tests/datatypes/search/expression tests/datatypes/search/aggregation tests/datatypes/search/distributed"
   "tests/datatypes/count_min tests/datatypes/top_k tests/datatypes/tdigest"
   "tests/datatypes/command tests/datatypes/generic"
   "tests/server tests/server/acl tests/server/clients tests/server/core tests/server/net tests/server/process tests/server/script tests/server/storage tests/server/tier tests/server/stores"

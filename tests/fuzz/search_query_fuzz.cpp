@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The arguments of FT.SEARCH from the query on, one per line. An accepted query must keep the invariants of query.h.
-// The input also serves as a document's text.
+// The input also serves as a document's text, and as the arguments of FT.HYBRID.
 #include <cstdint>
 
+#include "datatypes/search/aggregation/hybrid.h"
 #include "datatypes/search/parsing/request.h"
 #include "datatypes/search/text/tokenizer.h"
 #include "tests/datatypes/search/parsing/sample_schema.h"
@@ -48,6 +49,10 @@ void check_node(const QueryNode& node, Bytes term) {
 
 void check_request(Bytes input, int dialect) {
     const auto arguments = split_arguments(input, '\n');
+    Args hybrid{arguments, 0};
+    if (const auto plan = aggregation::parse_hybrid(hybrid, sample_schema(), dialect)) {
+        for (const SearchRequest& list : plan->hybrid->lists) check_node(list.query.root, arguments.back());
+    }
     Args args{arguments, 0};
     const auto request = parse_search(args, sample_schema(), dialect);
     if (!request) return;
