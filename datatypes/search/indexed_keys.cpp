@@ -31,7 +31,9 @@ Result<std::vector<std::string>> scan_for_documents(const Keyspace& keyspace, co
         KEEL_TRY(const cold::LoadedValue value, cold::value_of(keyspace, *entry));
         record.clear(index.definition().fields.size());
         const Document document{value.get(), keyspace.now()};
-        if (index.schema()->extract(entry->key(), document, record) && record.is_live) keys.emplace_back(entry->key());
+        if (index.schema()->extract(entry->key(), document, record) && record.is_live &&
+            index.contents().parse_shapes(entry->key(), record))
+            keys.emplace_back(entry->key());
     }
     return keys;
 }

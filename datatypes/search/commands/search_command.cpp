@@ -54,6 +54,8 @@ constexpr CommandSpec kSearchSpecs[] = {
                "[FILTER field min max] [GEOFILTER field longitude:double latitude:double radius:double unit] "
                "[INKEYS count:integer name [name ...]] [INFIELDS count:integer field [field ...]] "
                "[RETURN count:integer field [field ...]] "
+               "[SUMMARIZE [FIELDS count:integer field [field ...]] [FRAGS fragments:integer] [LEN words:integer] "
+               "[SEPARATOR separator]] "
                "[HIGHLIGHT [FIELDS count:integer field [field ...]] [TAGS open close]] [SLOP slop:integer] "
                "[TIMEOUT timeout:integer] [INORDER] [LANGUAGE language] [SCORER scorer] [PAYLOAD payload] "
                "[SORTBY field [ASC|DESC]] [LIMIT offset:integer count:integer] "

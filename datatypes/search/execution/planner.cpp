@@ -2,6 +2,7 @@
 #include "datatypes/search/execution/planner.h"
 
 #include "datatypes/search/execution/boolean_matchers.h"
+#include "datatypes/search/index/shape_index.h"
 
 namespace keel::search {
 
@@ -17,6 +18,17 @@ std::vector<NumericRange> ranges_covering(const zset::geo::Area& area) {
     for (const zset::Interval interval : area.cover())
         ranges.push_back({interval.from, std::nextafter(interval.until, 0.0)});
     return ranges;
+}
+
+Steps list_shapes(Execution& execution, const QueryNode& node, MatcherPtr& out) {
+    auto list = std::make_unique<ListMatcher>();
+    const auto add = [&list](DocId doc) { list->add(doc); };
+    Status status;
+    KEEL_AWAIT(execution.reader().contents().field(node.field).shapes->find(*node.shape, add, status));
+    if (!status) co_await execution.fail(status.error());
+    execution.charge(list->memory());
+    out = std::move(list);
+    co_await kEndOfStep;
 }
 
 }  // namespace
@@ -61,6 +73,7 @@ Steps Planner::plan_operator(const QueryNode& node, Scope scope, MatcherPtr& out
         case NodeKind::range:
         case NodeKind::circle: return plan_range(node, scope.candidates, out);
         case NodeKind::vector_range: return plan_vector_range(*node.vector, out);
+        case NodeKind::shape: return list_shapes(execution_, node, out);
         case NodeKind::nothing: out = std::make_unique<ListMatcher>(); return {};
         case NodeKind::missing:
             out = match_not(match_set(contents_.field(node.field).present, contents_.size()));

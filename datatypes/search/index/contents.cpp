@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/contents.h"
 
+#include <fmt/core.h>
+
+#include "datatypes/search/index/shape_index.h"
+
 namespace keel::search {
 
 Contents::Contents(std::shared_ptr<const Schema> schema, const Synonyms& synonyms, LazyFree& lazy_free)
@@ -21,6 +25,8 @@ void Contents::extend(std::shared_ptr<const Schema> schema) {
             vector_fields_.push_back(id);
         } else if (field.type == FieldType::numeric || field.type == FieldType::geo) {
             index.numbers = std::make_unique<NumberIndex>(field.is_indexed);
+        } else if (field.type == FieldType::geoshape) {
+            index.shapes = std::make_shared<ShapeIndex>();
         } else if (field.type == FieldType::tag || field.is_sortable) {
             index.tags = std::make_unique<TagIndex>(field);
         }
@@ -38,6 +44,7 @@ std::size_t Contents::memory() const {
     for (const FieldIndex& index : fields_) {
         if (index.numbers) bytes += index.numbers->memory();
         if (index.tags) bytes += index.tags->memory();
+        if (index.shapes) bytes += index.shapes->memory();
         if (index.vectors) bytes += index.vectors->memory();
     }
     return bytes;
@@ -48,6 +55,7 @@ std::size_t Contents::unused_bytes() const {
     std::size_t columns = text_->column_bytes() + scores_.memory() + expiry_times_.memory();
     for (const FieldIndex& index : fields_) {
         if (index.numbers) columns += index.numbers->column().memory();
+        if (index.shapes) columns += index.shapes->column_bytes();
         if (index.vectors) columns += index.vectors->column_bytes();
         if (index.tags) {
             columns += index.tags->column().memory();
@@ -62,6 +70,21 @@ void Contents::prefetch(DocId doc) const {
         if (index.numbers) index.numbers->column().prefetch(doc);
         if (index.tags) index.tags->column().prefetch(doc);
     }
+}
+
+Status Contents::parse_shapes(Bytes key, Record& record) const {
+    for (FieldId id = 0; id < fields_.size(); ++id) {
+        FieldValues& values = record.fields[id];
+        if (!fields_[id].shapes || values.texts.empty()) continue;
+        if (fields_[id].shapes->holds(keys_.find(key).value_or(kNoDoc), values)) continue;
+        const Field& field = schema_->definition().fields[id];
+        Result<Shape> shape = Error{"expected one shape, not several"};
+        if (values.texts.size() == 1) shape = parse_shape(values.texts.front(), field.is_spherical);
+        if (!shape)
+            return Error{fmt::format("Invalid GEOSHAPE value in field '{}': {}", field.name, shape.error().text())};
+        values.shape = std::make_shared<const Shape>(std::move(*shape));
+    }
+    return {};
 }
 
 std::size_t Contents::compare(DocId doc, Record& record) const {
@@ -83,7 +106,7 @@ std::size_t Contents::compare(DocId doc, Record& record) const {
         else if (index.vectors && (doc == kNoDoc || !index.vectors->holds(doc, values)))
             work += values.bytes() / kVectorBytesPerTextByte;
         else
-            values.has_changed = false;
+            values.has_changed = index.shapes && !index.shapes->holds(doc, values);
     }
     return work;
 }
@@ -97,6 +120,7 @@ Steps Contents::apply(DocId doc, const Record& record) {
         if (!values.has_changed) continue;
         if (index.numbers) KEEL_AWAIT(index.numbers->replace(doc, values.numbers));
         if (index.tags) KEEL_AWAIT(index.tags->replace(doc, values.texts));
+        if (index.shapes) index.shapes->replace(doc, values);
         if (index.vectors) KEEL_AWAIT(index.vectors->replace(doc, values));
     }
     if (!schema_->definition().score_field.empty()) scores_.edit(doc) = record.score;

@@ -184,7 +184,9 @@ void Index::postpone_job(Bytes key) {
 // Sets record_ from the value of a key that has not expired.
 void Index::extract(const Entry& entry, const ValueRef& value) {
     const Document document{value, keyspace_.now()};
-    if (const Status valid = schema_->extract(entry.key(), document, record_); !valid) {
+    Status valid = schema_->extract(entry.key(), document, record_);
+    if (valid) valid = contents_->parse_shapes(entry.key(), record_);
+    if (!valid) {
         failures_ = {failures_.count + 1, std::string{entry.key()}, std::string{valid.error().text()}};
         record_.clear(definition().fields.size());
     }

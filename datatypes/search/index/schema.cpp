@@ -118,6 +118,7 @@ void Record::clear(std::size_t field_count) {
     for (FieldValues& values : fields) {
         values.texts.clear();
         values.numbers.clear();
+        values.shape.reset();
         values.is_present = false;
     }
     is_live = false;

@@ -120,7 +120,7 @@ bool accept_field_flag(Args& args, Field& field) {
 bool is_at_named_field(const Args& args) {
     const auto rest = args.words().subspan(args.position());
     return rest.size() >= 4 && equal_nocase(rest[1], "AS") && !equal_nocase(rest[2], "AS") &&
-           find_enumerator<FieldType::vector>(rest[3]);
+           find_enumerator<FieldType::geoshape>(rest[3]);
 }
 
 // The one case that is_at_named_field() would misread in a snapshot.
@@ -150,8 +150,7 @@ Status read_field_options(Args& args, Field& field) {
 
 Result<FieldType> read_field_type(Args& args, Bytes name) {
     if (!args.more()) return Error{fmt::format("Field `{}` does not have a type", excerpt(name))};
-    if (args.accept("GEOSHAPE")) return Error{"GEOSHAPE fields are not supported"};
-    if (const auto type = find_enumerator<FieldType::vector>(args.next<Bytes>())) return *type;
+    if (const auto type = find_enumerator<FieldType::geoshape>(args.next<Bytes>())) return *type;
     return Error{fmt::format("Invalid field type for field `{}`", excerpt(name))};
 }
 
@@ -168,8 +167,11 @@ Result<Field> read_field(Args& args, bool is_json) {
     if (field.type == FieldType::vector) {
         KEEL_TRY(read_vector_options(args, field.vector));
     }
+    if (field.type == FieldType::geoshape && !is_at_named_field(args))
+        field.is_spherical = args.accept("SPHERICAL") || !args.accept("FLAT");
     if (field.type == FieldType::tag && !is_json) field.separator = ',';
     KEEL_TRY(read_field_options(args, field));
+    if (field.type == FieldType::geoshape && field.is_sortable) return Error{"A GEOSHAPE field cannot be SORTABLE"};
     if (!field.is_indexed && field.indexes_missing) {
         return Error{
             fmt::format("Field `{}` cannot be defined with both `NOINDEX` and `INDEXMISSING`", excerpt(field.name))};

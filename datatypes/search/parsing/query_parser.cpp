@@ -6,12 +6,13 @@
 //     alternatives = intersection {"|" intersection}
 //     intersection = operand {operand}
 //     operand      = ("(" alternatives ")" | ("-" | "~") covered | field | "*" | term | ismissing) {attributes}
-//     field        = "@" name (":" (tags | range | circle | vector range) | comparison | {"|" name} ":" covered)
+//     field        = "@" name (":" (tags | range | circle | shape | vector range) | comparison | {"|" name} ":" covered)
 //     covered      = operand                       in dialect 1, also a sequence of words
 //
 // Not here: terms, tags and numbers (operands.cpp), and vectors (vector_clause.cpp).
 #include <fmt/core.h>
 
+#include "datatypes/search/geometry/shape.h"
 #include "datatypes/search/parsing/operands.h"
 #include "datatypes/search/parsing/option_values.h"
 #include "datatypes/search/parsing/vector_clause.h"
@@ -337,10 +338,29 @@ class QueryParser {
             last_vector_range_ = std::make_shared<VectorClause>(std::move(clause));
             return Operand{{.kind = Kind::vector_range, .field = *id, .vector = last_vector_range_}};
         }
+        for (std::size_t i = 0; i < std::size(kRelationNames); ++i) {
+            if (in_.accept_keyword(kRelationNames[i])) return read_shape_operand(field, static_cast<Relation>(i));
+        }
         KEEL_TRY(auto&& node, read_range_or_circle(in_));
         KEEL_TRY(const auto id, resolve(field, node.kind == Kind::range ? FieldType::numeric : FieldType::geo));
         bind_field(node, id);
         return Operand{std::move(node)};
+    }
+
+    // After the name of the relation.
+    Result<Operand> read_shape_operand(const FieldName& field, Relation relation) {
+        constexpr std::size_t kMaxVertices = 2 * kMaxShapeVertices;
+        in_.skip_blanks();
+        KEEL_TRY(const Bytes wkt, in_.read_parameter());
+        KEEL_TRY(in_.expect("]"));
+        KEEL_TRY(const auto id, resolve(field, FieldType::geoshape));
+        if (!id) return Operand{QueryNode{}};
+        Result<Shape> shape = parse_shape(wkt, definition_.fields[*id].is_spherical);
+        if (!shape) return Error{fmt::format("Invalid GEOSHAPE parameter: {}", shape.error().text())};
+        vertex_count_ += shape->vertex_count();
+        if (vertex_count_ > kMaxVertices) return Error{fmt::format("Query has more than {} vertices", kMaxVertices)};
+        auto clause = std::make_shared<const ShapeClause>(ShapeClause{relation, std::move(*shape)});
+        return Operand{{.kind = Kind::shape, .field = *id, .shape = std::move(clause)}};
     }
 
     Result<Operand> read_comparison_operand(const FieldName& field) {
@@ -372,6 +392,7 @@ class QueryParser {
     Scope scope_;
     std::size_t depth_ = 0;
     std::size_t group_count_ = 0;
+    std::size_t vertex_count_ = 0;
     std::shared_ptr<VectorClause> last_vector_range_;  // writable, for the attributes that follow it
 };
 

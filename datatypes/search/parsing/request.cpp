@@ -128,11 +128,11 @@ class SearchParser {
         KEEL_TRY(const bool is_known, parse_query_option(args_, request_.options));
         if (is_known) return {};
         if (args_.accept("HIGHLIGHT")) return read_highlighting();
+        if (args_.accept("SUMMARIZE")) return read_summarizing();
         if (args_.accept("FILTER")) return read_numeric_filter();
         if (args_.accept("GEOFILTER")) return read_geo_filter();
         if (args_.accept("FORMAT")) return args_.accept("STRING") ? Status{} : Error{"Only FORMAT STRING is supported"};
-        if (is_one_of(args_.peek(), {"SUMMARIZE", "EXPLAINSCORE"}))
-            return Error{upper(args_.peek()) + " is not supported"};
+        if (args_.accept("EXPLAINSCORE")) return Error{"EXPLAINSCORE is not supported"};
         return Error{fmt::format("Unknown argument `{}` at position {} for <main>", excerpt(args_.peek()),
                                  args_.position() - query_position_)};
     }
@@ -205,10 +205,32 @@ class SearchParser {
                 highlighting.open = args_.next<Bytes>();
                 highlighting.close = args_.next<Bytes>();
             } else {
-                break;
+                return check_in_schema(highlighting.fields);
             }
         }
-        for (const std::string& name : highlighting.fields) {
+    }
+
+    Status read_summarizing() {
+        constexpr std::uint32_t kMaxFragments = 1024;
+        if (!definition_.has_highlighting) return Error{"Cannot use SUMMARIZE on an index with NOOFFSETS or NOHL"};
+        Summarizing& summarizing = request_.summarizing.emplace();
+        while (true) {
+            if (args_.accept("FIELDS")) {
+                KEEL_TRY(summarizing.fields, read_names(args_, kMaxFields));
+            } else if (args_.accept("FRAGS")) {
+                KEEL_TRY(summarizing.fragments, read_count(args_, 1, kMaxFragments));
+            } else if (args_.accept("LEN")) {
+                KEEL_TRY(summarizing.fragment_words, read_count(args_, 1));
+            } else if (args_.accept("SEPARATOR")) {
+                KEEL_TRY(summarizing.separator, read_text(args_));
+            } else {
+                return check_in_schema(summarizing.fields);
+            }
+        }
+    }
+
+    Status check_in_schema(const std::vector<std::string>& names) const {
+        for (const std::string& name : names) {
             if (!definition_.find_field(name))
                 return Error{fmt::format("Property `{}` is not in schema", excerpt(name))};
         }

@@ -1,12 +1,23 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/replies/highlighter.h"
 
+#include "datatypes/search/text/fragments.h"
 #include "datatypes/search/text/tokenizer.h"
 
 namespace keel::search {
 
+namespace {
+
+template <typename Options>
+bool applies_to(const std::optional<Options>& options, const Field& field) {
+    const auto names_field = [&field](Bytes name) { return name == field.name || name == field.identifier; };
+    return options && (options->fields.empty() || std::ranges::any_of(options->fields, names_field));
+}
+
+}  // namespace
+
 Highlighter::Highlighter(const Schema& schema, const Synonyms& synonyms, const SearchRequest& request)
-    : definition_(schema.definition()), synonyms_(synonyms), options_(*request.highlighting) {
+    : definition_(schema.definition()), synonyms_(synonyms), request_(request) {
     add_operands(request.query.root, request.options.language.value_or(definition_.language));
 }
 
@@ -22,9 +33,9 @@ void Highlighter::add_operands(const QueryNode& node, Language language) {
 std::optional<FieldId> Highlighter::find_field(Bytes source) const {
     for (FieldId id = 0; id < definition_.fields.size(); ++id) {
         const Field& field = definition_.fields[id];
-        const auto names_field = [&field](Bytes name) { return name == field.name || name == field.identifier; };
-        if (field.type != FieldType::text || !field.is_indexed || !names_field(source)) continue;
-        if (options_.fields.empty() || std::ranges::any_of(options_.fields, names_field)) return id;
+        if (field.type != FieldType::text || !field.is_indexed || (source != field.name && source != field.identifier))
+            continue;
+        if (applies_to(request_.highlighting, field) || applies_to(request_.summarizing, field)) return id;
     }
     return std::nullopt;
 }
@@ -36,31 +47,65 @@ bool Highlighter::are_synonyms(Bytes a, Bytes b) const {
            std::ranges::find_first_of(first->second, second->second) != first->second.end();
 }
 
-bool Highlighter::matches(Bytes word, FieldId field, Language language) const {
-    if (definition_.stop_words.contains(word)) return false;
+std::optional<std::size_t> Highlighter::find_operand(Bytes word, FieldId field, Language language) const {
+    if (definition_.stop_words.contains(word)) return std::nullopt;
     const bool is_stemmed = definition_.fields[field].is_stemmed;
     const Bytes stem = is_stemmed && word.size() >= kMinStemmedBytes ? stem_of(word, language) : word;
-    return std::ranges::any_of(operands_, [&](const Operand& operand) {
+    const auto found = std::ranges::find_if(operands_, [&](const Operand& operand) {
         const QueryNode& node = *operand.node;
         if (node.text_fields != nullptr && std::ranges::count(*node.text_fields, field) == 0) return false;
         if (node.patterns.front().matches(word)) return true;
         return !operand.stem.empty() && ((is_stemmed && (operand.stem == stem || operand.stem == word)) ||
                                          are_synonyms(node.patterns.front().text, word));
     });
+    if (found == operands_.end()) return std::nullopt;
+    return static_cast<std::size_t>(found - operands_.begin());
 }
 
 Steps Highlighter::mark(std::string text, FieldId field, Language language, std::string& out) const {
+    if (applies_to(request_.summarizing, definition_.fields[field])) {
+        KEEL_AWAIT(collapse_blanks(text));
+        KEEL_AWAIT(summarize(text, field, language, out));
+    } else {
+        KEEL_AWAIT(highlight(text, field, language, out));
+    }
+}
+
+Steps Highlighter::summarize(Bytes text, FieldId field, Language language, std::string& out) const {
+    const Summarizing& options = *request_.summarizing;
+    FragmentChooser chooser{options.fragments, options.fragment_words};
+    StepMeter meter;
+    std::size_t position = 0;
+    for (Tokenizer tokens{text}; tokens.next(); ++position) {
+        if (const auto operand = find_operand(tokens.word(), field, language)) chooser.add_match(position, *operand);
+        if (meter.add(operands_.size() * tokens.word().size())) co_await kEndOfStep;
+    }
+    std::vector<Bytes> fragments;
+    KEEL_AWAIT(chooser.cut(text, fragments));
+    for (const Bytes fragment : fragments) {
+        if (out.size() > kMaxQueryBytes) break;
+        if (applies_to(request_.highlighting, definition_.fields[field]))
+            KEEL_AWAIT(highlight(fragment, field, language, out));
+        else
+            out += fragment;
+        if (chooser.has_matches()) out += options.separator;
+        co_await kEndOfStep;
+    }
+}
+
+Steps Highlighter::highlight(Bytes text, FieldId field, Language language, std::string& out) const {
+    const Highlighting& options = *request_.highlighting;
     const char* copied = text.data();
     StepMeter meter;
     for (Tokenizer tokens{text}; out.size() <= kMaxQueryBytes && tokens.next();) {
         const std::size_t size = out.size();
-        if (const Bytes source = tokens.source(); matches(tokens.word(), field, language)) {
-            out.append(copied, source.data()).append(options_.open).append(source).append(options_.close);
+        if (const Bytes source = tokens.source(); find_operand(tokens.word(), field, language)) {
+            out.append(copied, source.data()).append(options.open).append(source).append(options.close);
             copied = source.data() + source.size();
         }
         if (meter.add(operands_.size() * tokens.word().size() + out.size() - size)) co_await kEndOfStep;
     }
-    out.append(copied, text.c_str() + text.size());
+    out.append(copied, text.data() + text.size());
 }
 
 }  // namespace keel::search

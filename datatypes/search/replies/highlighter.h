@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// HIGHLIGHT: marks the words of a query in a returned field. It tokenizes the text again, so the index stores no offsets.
+// HIGHLIGHT and SUMMARIZE: marks the words of a query in a returned field, and shortens it to the fragments around them.
+// It tokenizes the text again, so the index stores no offsets.
 #pragma once
 
 #include "datatypes/search/index/index.h"
@@ -12,7 +13,7 @@ class Highlighter {
   public:
     Highlighter(const Schema& schema, const Synonyms& synonyms, const SearchRequest& request);
 
-    // The TEXT field with this name or path, if it is to be highlighted.
+    // The TEXT field with this name or path, if it is to be highlighted or summarized.
     [[nodiscard]] std::optional<FieldId> find_field(Bytes source) const;
     // Appends to `out`, and stops if that exceeds kMaxQueryBytes.
     Steps mark(std::string text, FieldId field, Language language, std::string& out) const;
@@ -25,11 +26,14 @@ class Highlighter {
 
     void add_operands(const QueryNode& node, Language language);
     [[nodiscard]] bool are_synonyms(Bytes a, Bytes b) const;
-    [[nodiscard]] bool matches(Bytes word, FieldId field, Language language) const;
+    // The index of the first operand that matches.
+    [[nodiscard]] std::optional<std::size_t> find_operand(Bytes word, FieldId field, Language language) const;
+    Steps highlight(Bytes text, FieldId field, Language language, std::string& out) const;
+    Steps summarize(Bytes text, FieldId field, Language language, std::string& out) const;
 
     const Definition& definition_;
     const Synonyms& synonyms_;
-    const Highlighting& options_;
+    const SearchRequest& request_;
     std::vector<Operand> operands_;
 };
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/replies/info_reply.h"
 
+#include "datatypes/search/index/shape_index.h"
+
 namespace keel::search {
 
 namespace {
@@ -82,6 +84,7 @@ void write_attribute(const Field& field, Reply& reply) {
     map["type"].simple(name_of(field.type));
     if (field.type == FieldType::text) map["WEIGHT"].number(field.weight);
     if (field.type == FieldType::tag) map["SEPARATOR"].bulk(field.separator ? Bytes{&*field.separator, 1} : "");
+    if (field.type == FieldType::geoshape) map["coord_system"].simple(field.is_spherical ? "SPHERICAL" : "FLAT");
     if (field.type == FieldType::vector) write_vector_options(field.vector, map);
     map.flags(names_if({{field.is_case_sensitive, "CASESENSITIVE"},
                         {field.is_sortable, "SORTABLE"},
@@ -98,13 +101,15 @@ void write_sizes(const Index& index, InfoMap& map) {
     const TextIndex& text = contents.text();
     std::size_t records = text.words().records() + text.derived().records();
     std::size_t vector_bytes = 0;
+    std::size_t shape_bytes = 0;
     for (FieldId id = 0; id < index.definition().fields.size(); ++id) {
         const FieldIndex& field = contents.field(id);
         if (field.tags) records += field.tags->dictionary().records();
         if (field.numbers) records += field.numbers->ordered().size();
+        if (field.shapes) shape_bytes += field.shapes->memory();
         if (field.vectors) vector_bytes += field.vectors->memory();
     }
-    const std::size_t inverted_bytes = contents.memory() - vector_bytes - contents.keys().memory();
+    const std::size_t inverted_bytes = contents.memory() - vector_bytes - shape_bytes - contents.keys().memory();
     const auto mean = [](std::size_t sum, std::size_t count) {
         return count == 0 ? 0 : static_cast<double>(sum) / static_cast<double>(count);
     };
@@ -115,6 +120,7 @@ void write_sizes(const Index& index, InfoMap& map) {
     map.megabytes("inverted_sz_mb", inverted_bytes);
     map.megabytes("vector_index_sz_mb", vector_bytes);
     map.megabytes("doc_table_size_mb", contents.keys().memory());
+    map.megabytes("geoshapes_sz_mb", shape_bytes);
     map.megabytes("total_index_memory_sz_mb", contents.memory());
     map["records_per_doc_avg"].number(mean(records, contents.size()));
     map["bytes_per_record_avg"].number(mean(inverted_bytes, records));

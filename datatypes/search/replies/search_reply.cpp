@@ -22,7 +22,8 @@ class SearchReplyWriter {
           clauses_(named_vector_clauses(request.query)) {
         if (request.has_content) choose_fields();
         if (request.has_sort_keys && request.sort_by) sort_field_ = resolve(*request.sort_by, "");
-        if (request.highlighting) highlighter_.emplace(reader_.schema(), reader_.index().synonyms(), request);
+        if (request.highlighting || request.summarizing)
+            highlighter_.emplace(reader_.schema(), reader_.index().synonyms(), request);
     }
 
     Steps write(std::span<const Hit> hits, HitWritten on_hit) {
