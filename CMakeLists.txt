@@ -216,6 +216,12 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
     endif()
     if(folder STREQUAL "datatypes")
       set_source_files_properties(datatypes/json/parser.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+      # Boost.Geometry is slow to compile.
+      if(KEEL_SANITIZE)
+        keel_set_optimization(keel_datatypes -O0 datatypes_search_geometry)
+      else()
+        keel_set_optimization(keel_datatypes -O1 datatypes_search_geometry)
+      endif()
       # A fused multiply-add rounds once instead of twice, so replicas on AArch64 would store other values than on x86-64.
       target_compile_options(keel_datatypes PRIVATE -ffp-contract=off)
       target_link_libraries(keel_datatypes PUBLIC ${LZF})

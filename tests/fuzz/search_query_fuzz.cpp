@@ -5,6 +5,8 @@
 #include <cstdint>
 
 #include "datatypes/search/aggregation/hybrid.h"
+#include "datatypes/search/geometry/shape.h"
+#include "datatypes/search/parsing/explain.h"
 #include "datatypes/search/parsing/request.h"
 #include "datatypes/search/text/tokenizer.h"
 #include "tests/datatypes/search/parsing/sample_schema.h"
@@ -22,6 +24,12 @@ void check_vector(const VectorClause& clause) {
     KEEL_CHECK(clause.blob.size() == sample_schema().fields[clause.field].vector.blob_bytes());
 }
 
+void check_shape(const QueryNode& node, Bytes wkt) {
+    check_field(node.field, FieldType::geoshape);
+    if (const Result<Shape> stored = parse_shape(wkt, node.shape->shape.is_spherical))
+        static_cast<void>(has_relation(*stored, node.shape->relation, node.shape->shape));
+}
+
 void check_node(const QueryNode& node, Bytes term) {
     using Kind = QueryNode::Kind;
     switch (node.kind) {
@@ -35,6 +43,7 @@ void check_node(const QueryNode& node, Bytes term) {
         case Kind::circle: check_field(node.field, FieldType::geo); break;
         case Kind::missing: KEEL_CHECK(sample_schema().fields.at(node.field).indexes_missing); break;
         case Kind::vector_range: check_vector(*node.vector); break;
+        case Kind::shape: check_shape(node, term); break;
         default: break;
     }
     KEEL_CHECK(node.range.min <= node.range.max);
@@ -58,6 +67,8 @@ void check_request(Bytes input, int dialect) {
     if (!request) return;
     check_node(request->query.root, arguments.back());
     if (request->query.nearest) check_vector(*request->query.nearest);
+    std::string explanation;
+    explain_query(request->query, sample_schema(), Language::english, explanation).finish();
     for (Tokenizer tokenizer{input}; tokenizer.next();) {
         KEEL_CHECK(!stem_of(tokenizer.word(), request->options.language.value_or(Language::english)).empty());
     }

@@ -114,6 +114,12 @@ Result<std::shared_ptr<Index>> next_queried_index(Context& cx) {
     return index;
 }
 
+Status reply_in_steps(Context& cx, absl::FunctionRef<Steps(Reply&)> start) {
+    if (may_slice(cx)) return cx.slicer->interleave(cx, [&](SlicedOutput& out) { return start(out.reply); });
+    start(cx.reply()).finish();
+    return {};
+}
+
 Status reply_changed(Context& cx) {
     cx.effects.count(1);
     cx.reply().ok();
@@ -167,6 +173,8 @@ void add_commands(Registry& registry) {
     registry.add(kIndexCommands);
     registry.add(kDropCommands);
     registry.add(kRecordCommands);
+    registry.add(kInspectionCommands);
+    registry.add(kSpellingCommands);
     registry.add(kDocumentCommands);
     registry.add(kSearchCommands);
     registry.add(kProfileCommands);

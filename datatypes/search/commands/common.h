@@ -19,6 +19,8 @@ Result<std::shared_ptr<Index>> next_index(Context& cx);
 Result<std::shared_ptr<Index>> next_queried_index(Context& cx);
 // The command has changed a definition, and is propagated.
 Status reply_changed(Context& cx);
+// For a whole reply that needs no Reader. In slices if the client can wait.
+Status reply_in_steps(Context& cx, absl::FunctionRef<Steps(Reply&)> start);
 
 // Writes a whole reply. It is called again if the query restarts, and keeps no reference to the Context.
 using QueryAttempt = std::function<Steps(Execution&, Reply&)>;
@@ -46,6 +48,8 @@ Status run_cluster_info(Context& cx, std::shared_ptr<Index> index);
 
 extern const std::span<const CommandSpec> kIndexCommands;
 extern const std::span<const CommandSpec> kDropCommands;
+extern const std::span<const CommandSpec> kInspectionCommands;
+extern const std::span<const CommandSpec> kSpellingCommands;
 extern const std::span<const CommandSpec> kDocumentCommands;
 extern const std::span<const CommandSpec> kSearchCommands;
 extern const std::span<const CommandSpec> kProfileCommands;

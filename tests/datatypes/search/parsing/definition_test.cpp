@@ -64,7 +64,7 @@ TEST_CASE("search definition: an error names its cause") {
         {"i SCHEMA t TEXT u AS t TAG", "Duplicate field in schema - t"},
         {"i SCHEMA t TEXT PHONETIC dm:en", "PHONETIC is not supported"},
         {"i SCHEMA t TEXT WEIGHT inf", "Bad arguments for WEIGHT"},
-        {"i SCHEMA s GEOSHAPE", "GEOSHAPE fields are not supported"},
+        {"i SCHEMA s GEOSHAPE SORTABLE", "A GEOSHAPE field cannot be SORTABLE"},
         {"i SCHEMA g TAG SEPARATOR ab", "Tag separator must be a single character"},
         {"i SCHEMA g TAG NOINDEX INDEXMISSING", "Field `g` cannot be defined with both"},
         {"i SCHEMA weight AS as TAG", "Field `weight` cannot be named"},

@@ -221,7 +221,8 @@ TEST_CASE("search request: invalid options") {
         {"TIMEOUT soon", "Bad arguments for TIMEOUT"},
         {"SCORER best", "No such scorer"},
         {"FILTER t 1 2", "Unknown NUMERIC field `t`"},
-        {"SUMMARIZE", "SUMMARIZE is not supported"},
+        {"EXPLAINSCORE", "EXPLAINSCORE is not supported"},
+        {"SUMMARIZE FIELDS 1 z", "Property `z` is not in schema"},
     };
     for (const auto& [options, error] : cases) CHECK_THAT(tree_of("x", options), Catch::Matchers::StartsWith(error));
 }

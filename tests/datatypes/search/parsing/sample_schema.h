@@ -20,7 +20,7 @@ inline std::vector<Bytes> split_arguments(Bytes text, char separator = ' ') {
 inline const Definition& sample_schema() {
     static const auto request = parse_create(split_arguments(
         "i SCHEMA t TEXT u TEXT INDEXEMPTY off TEXT NOINDEX g TAG INDEXEMPTY INDEXMISSING c TAG CASESENSITIVE "
-        "n NUMERIC at GEO v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"));
+        "n NUMERIC at GEO v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 plane GEOSHAPE FLAT globe GEOSHAPE"));
     return request->definition;
 }
 

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// FT.SPELLCHECK and its dictionaries. A dictionary is no key, but ACLs treat its name as one: otherwise users with separate
+// key patterns could read and change each other's words.
+#include "datatypes/search/commands/common.h"
+#include "datatypes/search/commands/definition_change.h"
+#include "datatypes/search/commands/spell_check.h"
+#include "datatypes/search/parsing/option_values.h"
+#include "datatypes/search/parsing/request.h"
+
+namespace keel::search {
+
+namespace {
+
+Status change_words(Context& cx, bool (SpellingDictionaries::*change)(const Database&, Bytes, Bytes)) {
+    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
+    const auto name = cx.args.next<Bytes>();
+    KEEL_TRY(cx.key_access().require(name, Use::update));
+    std::int64_t changed = 0;
+    for (const Bytes word : cx.args.rest()) changed += (catalog->dictionaries.*change)(cx.db(), name, word) ? 1 : 0;
+    if (changed != 0) cx.effects.count(1);
+    cx.reply().integer(changed);
+    return {};
+}
+
+Status ft_dictadd(Context& cx) { return change_words(cx, &SpellingDictionaries::add); }
+Status ft_dictdel(Context& cx) { return change_words(cx, &SpellingDictionaries::remove); }
+
+// Null if there is none.
+Result<std::shared_ptr<const WordList>> find_word_list(const Context& cx, Bytes name) {
+    KEEL_TRY(const Catalog* const catalog, catalog_of(cx));
+    KEEL_TRY(cx.key_access().require(name, Use::read));
+    return catalog->dictionaries.find(cx.db(), name);
+}
+
+Steps write_word_list(std::shared_ptr<const WordList> list, Reply& reply) {
+    DeferredLength length = reply.deferred_set();
+    std::size_t count = 0;
+    const auto write = [&](Bytes word) {
+        reply.bulk(word);
+        ++count;
+        return word.size();
+    };
+    if (list != nullptr) KEEL_AWAIT(visit_words(std::move(list), write));
+    length.end(count);
+}
+
+Status ft_dictdump(Context& cx) {
+    KEEL_TRY(const auto list, find_word_list(cx, cx.args.next<Bytes>()));
+    return reply_in_steps(cx, [&list](Reply& reply) { return write_word_list(list, reply); });
+}
+
+// After TERMS.
+Status read_terms_option(Context& cx, SpellingRequest& request) {
+    const bool includes = cx.args.accept("INCLUDE");
+    if (!includes && !cx.args.accept("EXCLUDE")) return syntax::bad_value("TERMS", "Use INCLUDE or EXCLUDE");
+    KEEL_TRY(const Bytes name, syntax::read_text(cx.args));
+    if (query_payload(cx)) return {};
+    KEEL_TRY(auto list, find_word_list(cx, name));
+    if (list == nullptr) return Error{std::string{"Dict does not exist: "}.append(syntax::excerpt(name))};
+    (includes ? request.included : request.excluded).push_back(std::move(list));
+    return {};
+}
+
+Status read_spelling_option(Context& cx, SpellingRequest& request, QueryOptions& options) {
+    if (cx.args.accept("TERMS")) return read_terms_option(cx, request);
+    if (cx.args.accept("DISTANCE"))
+        return syntax::assign(request.distance, syntax::read_count(cx.args, 1, kMaxSpellingDistance));
+    if (!syntax::is_one_of(cx.args.peek(), {"DIALECT", "PARAMS", "TIMEOUT"}))
+        return syntax::bad_value(cx.args.peek(), "Unknown argument");
+    KEEL_TRY(parse_query_option(cx.args, options));
+    return {};
+}
+
+Steps answer_spelling(Execution& execution, const SpellingRequest& request, bool is_shard, Reply& reply) {
+    SpellCheck check{execution, request};
+    KEEL_AWAIT(check.count());
+    KEEL_AWAIT(is_shard ? check.write_counts(reply) : check.write_reply(reply));
+}
+
+Steps merge_spelling(ClusterQuery& query, const SpellingRequest& request) {
+    ShardReplies replies;
+    KEEL_AWAIT(query.ask(replies));
+    SpellCheck check{query.execution(), request};
+    for (const ShardReply& one : replies) KEEL_AWAIT(check.add_counts(one.bytes));
+    KEEL_AWAIT(check.write_reply(query.reply()));
+}
+
+Status ft_spellcheck(Context& cx) {
+    KEEL_TRY(std::shared_ptr<Index> index, next_queried_index(cx));
+    const auto text = cx.args.next<Bytes>();
+    const auto request = std::make_shared<SpellingRequest>();
+    QueryOptions options{.dialect = default_dialect(cx)};
+    while (cx.args.more()) {
+        KEEL_TRY(read_spelling_option(cx, *request, options));
+    }
+    KEEL_TRY(request->query, parse_query(text, index->definition(), options));
+    if (must_fan_out(cx)) {
+        return coordinate_query(cx, std::move(index), options.timeout_ms,
+                                [request](ClusterQuery& query) { return merge_spelling(query, *request); });
+    }
+    const bool is_shard = query_payload(cx).has_value();
+    return run_query(cx, std::move(index), options.timeout_ms, [request, is_shard](Execution& execution, Reply& reply) {
+        return answer_spelling(execution, *request, is_shard, reply);
+    });
+}
+
+constexpr CommandSpec kSpellingSpecs[] = {
+    {.name = "ft.spellcheck",
+     .run = ft_spellcheck,
+     .arity = at_least(3),
+     .flags = Flag::readonly | Flag::touches_arbitrary_keys | Flag::uses_index,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(N) for each misspelled word, where N is the number of known words",
+     .summary = "Suggests corrections for the misspelled words of a query.",
+     .syntax =
+         "index query [DISTANCE distance:integer] [TERMS (INCLUDE|EXCLUDE) dictionary] [DIALECT dialect:integer]"},
+    {.name = "ft.dictadd",
+     .run = change_definition<ft_dictadd>,
+     .arity = at_least(3),
+     .flags = Flag::write | Flag::denyoom,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(log N) for each word",
+     .summary = "Adds words to a spelling dictionary.",
+     .syntax = "dictionary word [word ...]"},
+    {.name = "ft.dictdel",
+     .run = change_definition<ft_dictdel>,
+     .arity = at_least(3),
+     .flags = Flag::write,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(log N) for each word",
+     .summary = "Removes words from a spelling dictionary.",
+     .syntax = "dictionary word [word ...]"},
+    {.name = "ft.dictdump",
+     .run = ft_dictdump,
+     .arity = exactly(2),
+     .flags = Flag::readonly,
+     .categories = Category::search,
+     .group = Group::search,
+     .since = "8.0.0",
+     .complexity = "O(N) where N is the number of words",
+     .summary = "Returns the words of a spelling dictionary.",
+     .syntax = "dictionary"},
+};
+
+}  // namespace
+
+const std::span<const CommandSpec> kSpellingCommands = kSpellingSpecs;
+
+}  // namespace keel::search
