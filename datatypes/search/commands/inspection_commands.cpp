@@ -4,6 +4,7 @@
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/parsing/explain.h"
 #include "datatypes/search/parsing/request.h"
+#include "datatypes/search/replies/pending_strings.h"
 
 namespace keel::search {
 
@@ -18,8 +19,7 @@ Steps write_tags(Execution& execution, FieldId field, Reply& reply) {
     const TagIndex* const tags = reader.contents().field(field).tags.get();  // null with NOINDEX
     std::vector<TermId> ids;
     if (tags != nullptr) KEEL_AWAIT(tags->dictionary().list(ids));
-    DeferredLength length = reply.deferred_set();
-    std::size_t count = 0;
+    PendingStrings found;
     StepMeter meter;
     for (const TermId id : ids) {
         const Term& term = tags->dictionary()[id];
@@ -28,31 +28,28 @@ Steps write_tags(Execution& execution, FieldId field, Reply& reply) {
         std::size_t documents = 0;
         KEEL_AWAIT(reader.count_documents(term, documents));
         if (documents == 0) continue;
-        reply.bulk(tag);
+        found.add(tag);
         execution.charge(tag.size() + sizeof(id));
-        ++count;
     }
-    length.end(count);
+    found.write_as_set(reply);
 }
 
 Steps merge_tags(ClusterQuery& query) {
     ShardReplies replies;
     KEEL_AWAIT(query.ask(replies));
-    DeferredLength length = query.reply().deferred_set();
-    std::size_t count = 0;
-    Bytes previous;
+    PendingStrings found;
+    std::optional<Bytes> previous;
     StepMeter meter;
     SortedMerge merge{replies};
     while (ReplyCursor* const in = merge.next()) {
         const Bytes tag = in->text();
         if (meter.add(tag.size())) co_await kEndOfStep;
-        if (count != 0 && tag == previous) continue;
-        query.reply().bulk(tag);
+        if (tag == previous) continue;
+        found.add(tag);
         query.execution().charge(tag.size());
         previous = tag;
-        ++count;
     }
-    length.end(count);
+    found.write_as_set(query.reply());
     if (!merge.status()) co_await query.fail(kInvalidShardReply);
 }
 
@@ -80,16 +77,15 @@ Steps write_explanation(Explanation explanation, Reply& reply) {
     KEEL_AWAIT(explain_query(request.query, definition, request.options.language.value_or(definition.language), text));
     if (text.size() > kMaxQueryTextBytes) co_return reply.error(kExplanationTooLong);
     if (!explanation.is_split) co_return reply.bulk(text);
-    DeferredLength length = reply.deferred_array();
-    std::size_t count = 0;
+    std::ranges::replace(text, '\r', ' ');
+    reply.array(1 + static_cast<std::size_t>(std::ranges::count(text, '\n')));
     StepMeter meter;
-    for (std::size_t start = 0; start <= text.size(); ++count) {  // as in Redis, the last line is empty
-        const Bytes line = Bytes{text}.substr(start, text.find_first_of("\r\n", start) - start);
+    for (std::size_t start = 0; start <= text.size();) {  // as in Redis, the last line is empty
+        const Bytes line = Bytes{text}.substr(start, text.find('\n', start) - start);
         reply.simple(line);
         start += line.size() + 1;
         if (meter.add(line.size())) co_await kEndOfStep;
     }
-    length.end(count);
 }
 
 template <bool kIsSplit>

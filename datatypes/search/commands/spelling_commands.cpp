@@ -7,6 +7,7 @@
 #include "datatypes/search/commands/spell_check.h"
 #include "datatypes/search/parsing/option_values.h"
 #include "datatypes/search/parsing/request.h"
+#include "datatypes/search/replies/pending_strings.h"
 
 namespace keel::search {
 
@@ -34,15 +35,13 @@ Result<std::shared_ptr<const WordList>> find_word_list(const Context& cx, Bytes 
 }
 
 Steps write_word_list(std::shared_ptr<const WordList> list, Reply& reply) {
-    DeferredLength length = reply.deferred_set();
-    std::size_t count = 0;
+    PendingStrings words;
     const auto write = [&](Bytes word) {
-        reply.bulk(word);
-        ++count;
+        words.add(word);
         return word.size();
     };
     if (list != nullptr) KEEL_AWAIT(visit_words(std::move(list), write));
-    length.end(count);
+    words.write_as_set(reply);
 }
 
 Status ft_dictdump(Context& cx) {

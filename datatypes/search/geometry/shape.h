@@ -4,6 +4,7 @@
 // degrees, and an edge is the shorter arc of a great circle.
 //
 // Invariant: a parsed polygon is valid by the OGC's rules. Its rings are closed, and only the outer one is clockwise.
+// It does not reach a pole.
 #pragma once
 
 #include <compare>
@@ -15,7 +16,7 @@
 namespace keel::search {
 
 // Validating or comparing polygons cannot be split into steps.
-inline constexpr std::size_t kMaxShapeVertices = 2048;
+inline constexpr std::size_t kMaxShapeVertices = 1024;
 
 struct Vertex {
     double x = 0;

@@ -18,6 +18,18 @@ constexpr std::size_t kMaxWktBytes = 128 * kMaxShapeVertices;
 // The area of a box then fits a float.
 constexpr double kMaxFlatCoordinate = 1e18;
 
+// Boost 1.81 gives wrong relations and envelopes for some of these rings.
+bool reaches_pole(const std::vector<Vertex>& ring) {
+    double winding = 0;
+    double previous = ring.back().x;
+    for (const Vertex vertex : ring) {
+        const double turn = std::remainder(vertex.x - std::exchange(previous, vertex.x), 360);
+        if (std::abs(vertex.y) == 90 || std::abs(turn) == 180) return true;
+        winding += turn;
+    }
+    return std::abs(winding) > 180;
+}
+
 class WktParser {
   public:
     WktParser(Bytes text, bool is_spherical) : text_(text), shape_{.is_spherical = is_spherical} {}
@@ -45,6 +57,7 @@ class WktParser {
             } while (accept(','));
             if (!accept(')')) return syntax_error();
             if (ring.size() < 3) return Error{"a ring needs at least three vertices"};
+            if (shape_.is_spherical && reaches_pole(ring)) return Error{"a polygon cannot touch or enclose a pole"};
         } while (accept(','));
         return {};
     }

@@ -75,10 +75,15 @@ std::string to_wkt(const Outline& outline, std::optional<PlanePoint> center = {}
 TEST_CASE("search shapes: queries equal a brute-force model") {
     using Center = std::optional<PlanePoint>;
     const Center center = GENERATE(Center{}, Center({13, 52}), Center({180, 0}), Center({20, 90}), Center({0, -90}));
-    const double scale = GENERATE(1.0, 1e-5);
+    const double scale = GENERATE(1.0, 1e-3);
     Random random{test_seed()};
     SearchRunner keel;
     keel.run({"FT.CREATE", "i", "SCHEMA", "s", "GEOSHAPE", center ? "SPHERICAL" : "FLAT"});
+    const auto has_pole = [&](const Outline& outline) {
+        if (!center || center->imag() == 0) return false;
+        const PlanePoint pole{0, 1 / std::tan(center->imag() * std::numbers::pi / 180) / scale};
+        return model_relation({pole}, Relation::within, outline);
+    };
     std::map<std::string, Outline> model;
     for (std::size_t round = 0; round < 160; ++round) {
         const std::string key = std::to_string(random.below(50));
@@ -87,11 +92,13 @@ TEST_CASE("search shapes: queries equal a brute-force model") {
         const std::string stored = to_wkt(model[key], center, scale);
         keel.run({"HSET", key, "s", stored});
         CAPTURE(test_seed(), center.value_or(0), scale, stored);
-        REQUIRE(keel.index()->failures().last_error.empty());
+        if (has_pole(model[key])) model.erase(key);
+        REQUIRE(keel.index()->contents().size() == model.size());
         if (round % 6 == 0 && model.erase(key) != 0) keel.run({"DEL", key});
         if (round % 7 != 0) continue;
 
         const Outline outline = random_outline(random);
+        if (has_pole(outline)) continue;
         const std::string query = fmt::format("@s:[{} $s]", search::kRelationNames[round % 4]);
         const std::string wkt = to_wkt(outline, center, scale);
         Strings expected;
