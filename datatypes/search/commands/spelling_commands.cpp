@@ -13,19 +13,24 @@ namespace keel::search {
 
 namespace {
 
-Status change_words(Context& cx, bool (SpellingDictionaries::*change)(const Database&, Bytes, Bytes)) {
+template <auto kChange>
+Status change_words(Context& cx) {
     KEEL_TRY(Catalog* const catalog, catalog_of(cx));
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(cx.key_access().require(name, Use::update));
     std::int64_t changed = 0;
-    for (const Bytes word : cx.args.rest()) changed += (catalog->dictionaries.*change)(cx.db(), name, word) ? 1 : 0;
+    for (const Bytes word : cx.args.rest()) changed += (catalog->dictionaries.*kChange)(cx.db(), name, word) ? 1 : 0;
     if (changed != 0) cx.effects.count(1);
     cx.reply().integer(changed);
     return {};
 }
 
-Status ft_dictadd(Context& cx) { return change_words(cx, &SpellingDictionaries::add); }
-Status ft_dictdel(Context& cx) { return change_words(cx, &SpellingDictionaries::remove); }
+Status change_word_list(Context& cx, Handler::Plain handler) {
+    KEEL_TRY(cx.key_access().require(cx.args.peek(), Use::update));
+    return run_definition_change(cx, {.apply = handler, .is_dictionary = true});
+}
+
+Status ft_dictadd(Context& cx) { return change_word_list(cx, change_words<&SpellingDictionaries::add>); }
+Status ft_dictdel(Context& cx) { return change_word_list(cx, change_words<&SpellingDictionaries::remove>); }
 
 // Null if there is none.
 Result<std::shared_ptr<const WordList>> find_word_list(const Context& cx, Bytes name) {
@@ -117,7 +122,7 @@ constexpr CommandSpec kSpellingSpecs[] = {
      .syntax =
          "index query [DISTANCE distance:integer] [TERMS (INCLUDE|EXCLUDE) dictionary] [DIALECT dialect:integer]"},
     {.name = "ft.dictadd",
-     .run = change_definition<ft_dictadd>,
+     .run = ft_dictadd,
      .arity = at_least(3),
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::search,
@@ -127,7 +132,7 @@ constexpr CommandSpec kSpellingSpecs[] = {
      .summary = "Adds words to a spelling dictionary.",
      .syntax = "dictionary word [word ...]"},
     {.name = "ft.dictdel",
-     .run = change_definition<ft_dictdel>,
+     .run = ft_dictdel,
      .arity = at_least(3),
      .flags = Flag::write,
      .categories = Category::search,
