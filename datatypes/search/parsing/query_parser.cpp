@@ -302,9 +302,11 @@ class QueryParser {
 
     Result<Operand> read_text_operand(FieldName field) {
         std::vector<FieldId> fields;
+        Status resolved;  // as in Redis, a syntax error in the operand takes precedence
         while (true) {
-            KEEL_TRY(const auto id, resolve(field, FieldType::text));
-            if (id) fields.push_back(*id);
+            const auto id = resolve(field, FieldType::text);
+            if (!id && resolved) resolved = id.error();
+            if (id && *id) fields.push_back(**id);
             if (!in_.accept("|")) break;
             KEEL_TRY(in_.count_operand());
             KEEL_TRY(field, read_field_name());
@@ -315,6 +317,7 @@ class QueryParser {
         scope_.is_inside_field = true;
         auto operand = read_covered();
         scope_ = std::move(outer);
+        if (operand && !resolved) operand = resolved.error();
         return operand;
     }
 
