@@ -32,6 +32,7 @@ constexpr ModuleArgument kModuleArguments[] = {
     {"search", "TIMEOUT", "search-timeout"},
     {"search", "ON_TIMEOUT", "search-on-timeout"},
     {"search", "DEFAULT_DIALECT", "search-default-dialect"},
+    {"search", "WORKERS", "search-workers"},
 };
 
 // Compares the part of `text` before its first dot.
@@ -50,6 +51,14 @@ Bytes BuiltinModule::parameter_for(Bytes argument) const {
         if (known.module == name && equal_nocase(known.argument, argument)) return known.parameter;
     }
     return {};
+}
+
+std::vector<Bytes> BuiltinModule::arguments() const {
+    std::vector<Bytes> names;
+    for (const ModuleArgument& known : kModuleArguments) {
+        if (known.module == name) names.push_back(known.argument);
+    }
+    return names;
 }
 
 const BuiltinModule* find_builtin_module(Bytes name) {

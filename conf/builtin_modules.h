@@ -5,6 +5,7 @@
 #pragma once
 
 #include <array>
+#include <vector>
 
 #include "protocol/base/bytes.h"
 
@@ -19,6 +20,7 @@ struct BuiltinModule {
     [[nodiscard]] bool has_command(Bytes command) const;
     // The parameter that a `loadmodule` argument sets; empty if there is none.
     [[nodiscard]] Bytes parameter_for(Bytes argument) const;
+    [[nodiscard]] std::vector<Bytes> arguments() const;
 };
 
 inline constexpr std::array<BuiltinModule, 5> kBuiltinModules = {{
@@ -30,7 +32,7 @@ inline constexpr std::array<BuiltinModule, 5> kBuiltinModules = {{
      {"vadd", "vcard", "vdim", "vemb", "vgetattr", "vinfo", "vismember", "vlinks", "vrandmember", "vrange", "vrem",
       "vsetattr", "vsim"},
      1},
-    {"search", {"redisearch", "search", "valkeysearch"}, {"ft"}},
+    {"search", {"redisearch", "search", "valkeysearch"}, {"ft", "_ft"}},
 }};
 
 // Null if the module is not built in.

@@ -16,6 +16,7 @@
 #include "datatypes/json/type.h"
 #include "datatypes/list/families.h"
 #include "datatypes/search/commands/commands.h"
+#include "datatypes/search/suggestions/type.h"
 #include "datatypes/set/families.h"
 #include "datatypes/set/set.h"
 #include "datatypes/stream/families.h"
@@ -48,6 +49,7 @@ constexpr std::array<const TypeOps*, kTypeCount> kByType = [] {
     out[static_cast<std::size_t>(Type::bloom)] = &bloom::kOps;
     out[static_cast<std::size_t>(Type::cuckoo)] = &cuckoo::kOps;
     out[static_cast<std::size_t>(Type::array)] = &array::kOps;
+    out[static_cast<std::size_t>(Type::suggestions)] = &suggestions::kOps;
     out[static_cast<std::size_t>(Type::cold)] = &cold::kOps;
     return out;
 }();
@@ -128,6 +130,7 @@ void add_data_commands(Registry& registry) {
     top_k::add_commands(registry);
     vector_set::add_commands(registry);
     tdigest::add_commands(registry);
+    suggestions::add_commands(registry);
     json::add_commands(registry);
     search::add_commands(registry);
 }

@@ -40,8 +40,9 @@ constexpr std::array<std::string_view, 4> kDatatypesOrder = {"encodings", "core"
 constexpr std::array<std::string_view, 9> kExtensionTypes = {"json",  "timeseries", "bloom",      "cuckoo", "count_min",
                                                              "top_k", "tdigest",    "vector_set", "array"};
 // Files directly in datatypes/search/ have the rank of "".
-constexpr std::array<std::string_view, 12> kSearchLayers = {"versions", "text", "geometry", "expression", "parsing", "index",   "execution",
-                                                           "aggregation", "replies", "distributed", "", "commands"};
+constexpr std::array<std::string_view, 14> kSearchLayers = {"versions", "text", "geometry", "expression", "parsing", "index",   "execution",
+                                                           "aggregation", "replies", "distributed", "",
+                                                           "migration", "suggestions", "commands"};
 
 // The directories of server/, lowest first. Those in one string may not include each other. Files directly in server/ are
 // the wiring, and may include all of them.

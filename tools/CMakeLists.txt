@@ -32,7 +32,7 @@ add_library(keel_client STATIC ${client})
 target_link_libraries(keel_client PUBLIC keel_protocol keel_options OpenSSL::SSL PRIVATE keel_data_tool_options)
 keel_join_sources(keel_client)
 
-add_library(keel_rdb_checker STATIC rdb_checker/checker.cpp rdb_checker/inventory.cpp)
+add_library(keel_rdb_checker STATIC rdb_checker/checker.cpp rdb_checker/inventory.cpp rdb_checker/search_report.cpp)
 target_link_libraries(keel_rdb_checker PUBLIC keel_persistence keel_options PRIVATE keel_data_tool_options)
 keel_join_sources(keel_rdb_checker)
 

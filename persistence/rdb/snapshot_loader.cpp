@@ -13,6 +13,7 @@
 #include "datatypes/extension/module_format.h"
 #include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/search/migration/module_data.h"
 #include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/value_loader.h"
 #include "protocol/base/number.h"
@@ -34,6 +35,23 @@ constexpr ErrorText kBadDatabase{"more databases than the parameter `databases` 
 constexpr ErrorText kWrongSum{"the checksum is wrong: the file was damaged"};
 constexpr ErrorText kBehindEnd{"bytes follow behind the end"};
 constexpr ErrorText kOldFunction{"a library of functions is in the format of a release candidate of Redis 7.0"};
+
+Status load_search_data(Loader& in, std::uint64_t id, Keyspace& keyspace, Witness* witness) {
+    const ModuleLoader header{in, id};
+    std::vector<ModuleItem> items;
+    KEEL_TRY(read_module_items(in, header.name(), [&](ModuleItem&& item) {
+        if (header.name() != search::kValkeyIndexData) items.push_back(std::move(item));  // that includes all vectors
+    }));
+    for (const search::ConvertedField& field : search::convert_module_data(header.name(), header.version(), items)) {
+        if (witness != nullptr) {
+            witness->on_index_field(field.name, field.value);
+            continue;
+        }
+        if (field.was_temporary) search::warn_of_temporary(search::SavedIndex::parse(field.value).name);
+        KEEL_TRY(search::load_index_field(keyspace, field.name, field.value));
+    }
+    return {};
+}
 
 }  // namespace
 
@@ -195,7 +213,11 @@ Status SnapshotLoader::read_module_aux() {
     if (kind != static_cast<std::uint64_t>(ModulePart::unsigned_integer))
         return Error{fmt::format("data of the module '{}' is damaged", name)};
     KEEL_TRY(in_.length());  // whether it was written before or after the keys
-    return skip_module_data(name, from);
+    if (!search::is_search_data(name)) return skip_module_data(name, from);
+    // In a file of keel, it repeats a part of the auxiliary fields.
+    if (std::ranges::any_of(facts_, [](const auto& fact) { return fact.first == "keel-ver"; }))
+        return read_module_items(in_, name, [](ModuleItem&& /*item*/) {});
+    return load_search_data(in_, id, keyspace_, options_.witness);
 }
 
 // What modules keep at the key that comes next. Each of them says whether a reader without it may pass it over.
@@ -215,18 +237,9 @@ Status SnapshotLoader::read_key_meta() {
 }
 
 Status SnapshotLoader::skip_module_data(const std::string& whose, std::uint64_t from) {
-    for (;;) {
-        KEEL_TRY(const std::uint64_t part, in_.length());
-        switch (part > 5 ? ModulePart{255} : static_cast<ModulePart>(part)) {
-            case ModulePart::end: skipped_[whose] += in_.offset() - from; return {};
-            case ModulePart::signed_integer:
-            case ModulePart::unsigned_integer: KEEL_TRY(in_.length()); break;
-            case ModulePart::float32: KEEL_TRY(in_.raw(4)); break;
-            case ModulePart::float64: KEEL_TRY(in_.raw(8)); break;
-            case ModulePart::string: KEEL_TRY(in_.string()); break;
-            default: return Error{fmt::format("data of the module '{}' is damaged", whose)};
-        }
-    }
+    KEEL_TRY(read_module_items(in_, whose, [](ModuleItem&& /*item*/) {}));
+    skipped_[whose] += in_.offset() - from;
+    return {};
 }
 
 Status SnapshotLoader::select() {

@@ -8,10 +8,12 @@
 #include <thread>
 
 #include "conf/settings/memory.h"
+#include "conf/settings/search.h"
 #include "datatypes/array/serde.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/core/newest_part.h"
 #include "datatypes/keyspace/namespace.h"
+#include "datatypes/search/migration/module_data.h"
 #include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/cold_keys.h"
 #include "protocol/base/user_data.h"
@@ -74,6 +76,16 @@ Result<RdbTag> tag_of_entry(const Entry& entry, const RdbDialect& dialect) {
     return RdbTag::string;
 }
 
+// As facts under the names of their module types. The snapshot writer turns them into records of module data.
+void add_redis_search_data(const Keyspace& keyspace, SnapshotPlan& plan) {
+    for (const auto& [name, save] : {std::pair{search::kRedisIndexData, &search::save_redis_indexes},
+                                     std::pair{search::kRedisDictionaryData, &search::save_redis_dictionaries}}) {
+        Writer record{plan.options};
+        save(keyspace, record);
+        if (!record.bytes().empty()) plan.facts.emplace_back(name, record.bytes());
+    }
+}
+
 Status pass_graphs(const Keyspace& keyspace, const std::function<Status(Bytes)>& sink) {
     Status status;
     Steps steps = search::save_graphs(keyspace, [&](Bytes chunk) { status = sink(chunk); });
@@ -134,6 +146,8 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
             plan.facts.emplace_back(search::kRecordsField, std::move(records));
         for (std::string& dictionary : search::save_dictionaries(content.keyspace))
             plan.facts.emplace_back(search::kDictionaryField, std::move(dictionary));
+        if (content.settings.search.saves_for_redis && search::has_definitions(content.keyspace))
+            add_redis_search_data(content.keyspace, plan);
     }
     for (int i = 0; i < content.keyspace.count() && !content.without_keys; ++i) {
         const Database& db = content.keyspace.db(i);

@@ -6,6 +6,7 @@
 #include <unordered_map>
 
 #include "datatypes/core/active_times.h"
+#include "datatypes/search/migration/module_data.h"
 #include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/format.h"
 
@@ -23,7 +24,10 @@ class SnapshotWriter {
         const RdbDialect& dialect = plan_.dialect.value();
         out_.raw(dialect.valkey_magic ? fmt::format("{}{:03}", kValkeyMagic, dialect.version)
                                       : fmt::format("{}{:04}", kRedisMagic, dialect.version));
-        for (const auto& [name, value] : plan_.facts) write_aux(name, value);
+        for (const auto& [name, value] : plan_.facts) {
+            if (!search::is_search_data(name)) write_aux(name, value);
+        }
+        write_module_data(search::kRedisIndexData);
         for (const std::string& code : plan_.libraries) {
             put(Opcode::function2);
             out_.string(code);
@@ -40,6 +44,7 @@ class SnapshotWriter {
             save_value(out_);
             return out_.status() ? Status{} : Status{out_.status().error()};
         }));
+        write_module_data(search::kRedisDictionaryData);
         put(Opcode::end);
         out_.u64(out_.checksum());  // 0 without one
         out_.flush();
@@ -53,6 +58,14 @@ class SnapshotWriter {
         put(Opcode::aux);
         out_.string(name);
         out_.string(value);
+    }
+
+    void write_module_data(Bytes type) {
+        for (const auto& [name, record] : plan_.facts) {
+            if (name != type) continue;
+            put(Opcode::module_aux);
+            out_.raw(record);
+        }
     }
 
     void select(int db) {

@@ -58,7 +58,7 @@ std::span<const DebugCommands::Subcommand> DebugCommands::table() {
         {"HTSTATS-KEY", 1, 2, &C::table_stats_of_key, "<key> [full]", "Figures of a value's table."},
         {"NAMESPACES", 0, 0, &C::check_namespaces, "",
          "Compares the counts and indexes of the namespaces with their keys."},
-        {"SEARCH-INDEXES", 0, 0, &C::search_indexes, "", "Returns the definitions of all indexes, as in a snapshot."},
+        {"SEARCH-INDEXES", 0, 0, &C::search_indexes, "", "Returns all indexes and dictionaries, as in a snapshot."},
         {"KEY-DIGESTS", 0, 0, &C::key_digests, "", "Compares the digests of debug-key-digests with the keyspace."},
         {"LEAK", 1, 1, &C::leak, "<text>", "Forgets to free a copy of the text."},
         {"LOADAOF", 0, 0, &C::load_log, "",
@@ -295,7 +295,8 @@ Status DebugCommands::digest(Context& cx) {
 
 // SEARCH-INDEXES, which keel-backup sends to its temporary server
 Status DebugCommands::search_indexes(Context& cx) {
-    const std::vector<std::string> definitions = search::save_definitions(server_.keyspace);
+    std::vector<std::string> definitions = search::save_definitions(server_.keyspace);
+    for (std::string& words : search::save_dictionaries(server_.keyspace)) definitions.push_back(std::move(words));
     cx.reply().array(definitions.size());
     for (const Bytes definition : definitions) cx.reply().bulk(definition);
     return {};

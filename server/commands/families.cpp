@@ -26,6 +26,7 @@
 #include "server/commands/pubsub_commands.h"
 #include "server/commands/replication_commands.h"
 #include "server/commands/script_commands.h"
+#include "server/commands/search_config_commands.h"
 #include "server/commands/snapshot_commands.h"
 #include "server/commands/transaction_commands.h"
 #include "server/commands/verify_commands.h"
@@ -62,6 +63,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<TransactionCommands>(server);
     add<AclCommands>(server);
     add<ConfigCommands>(server);
+    add<SearchConfigCommands>(server);
     add<PubSubCommands>(server);
     add<ObservationCommands>(server);
     add<ProcessCommands>(server);

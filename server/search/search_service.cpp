@@ -61,6 +61,7 @@ void SearchService::report(MetricSink& out) const {
     out.field("search_query_timeouts", catalog_->counters.timeouts);
     out.field("search_query_restarts", catalog_->counters.restarts);
     out.field("search_unsupported_indexes", unsupported_count());
+    out.field("search_skipped_commands", catalog_->counters.skipped_commands);
     if (sync_ != nullptr) sync_->report(out);
 }
 

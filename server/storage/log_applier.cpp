@@ -14,6 +14,7 @@
 #include "datatypes/command/effects.h"
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/search/migration/replay.h"
 #include "datatypes/search/saved_indexes.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -69,7 +70,9 @@ bool is_shutdown_failover(const Call& call) {
 bool means_flushall(const Call& call) { return is_named(call, "cluster|reset"); }
 
 // Commands that CommandApplier::execute() replaces with others.
-bool is_translated(const Call& call) { return means_flushall(call) || parse_slot_deletion(call.words); }
+bool is_translated(const Call& call) {
+    return means_flushall(call) || parse_slot_deletion(call.words) || search::is_search_command(call.words[0]);
+}
 
 // For a batch that cannot wait, as in AOF replay or before a failover: it blocks once, not once per command.
 std::vector<std::shared_ptr<const KeyLoad>> read_in_parallel(cold::Store& store, Database& db, std::span<const Call> calls) {
@@ -159,11 +162,14 @@ Applier::Outcome CommandApplier::apply(ArgumentList& words, std::span<const Requ
 
 void CommandApplier::resolve(Call& call) const {
     replay_.executor.resolve(call);
-    if (renamed_.empty()) [[likely]]
+    if (renamed_.empty() && call.command != nullptr) [[likely]]
         return;
-    const auto found = renamed_.find(lower(call.words[0]));
-    if (found == renamed_.end()) return;
-    replay_.executor.resolve(call, found->second);
+    const Bytes sent = call.words[0];
+    const std::string name = search::is_search_command(sent) ? search::public_name(sent) : lower(sent);
+    if (const auto found = renamed_.find(name); found != renamed_.end())
+        replay_.executor.resolve(call, found->second);
+    else if (call.command == nullptr)
+        replay_.executor.resolve(call, replay_.registry.find(name));
 }
 
 Status CommandApplier::accepts(std::span<const Bytes> words) const {
@@ -206,8 +212,9 @@ Status CommandApplier::take(Call& call) {
 }
 
 Status CommandApplier::execute(Call& call) {
-    if (call.first_key_at != 0) [[likely]]
+    if (call.first_key_at != 0 && call.command->spec().group != Group::search) [[likely]]
         return run(call);
+    if (search::is_search_command(call.words[0])) return run_search_command(call);
     if (means_flushall(call)) return run_translation({"flushall"});
     const auto slots = parse_slot_deletion(call.words);
     if (!slots) return run(call);
@@ -220,6 +227,18 @@ Status CommandApplier::execute(Call& call) {
     }
     session_.db_index = selected;
     return {};
+}
+
+Status CommandApplier::run_search_command(const Call& call) {
+    if (!check(call)) {
+        search::report_skipped(replay_.keyspace, call.words[0], "it is unknown, or has other arguments in keel");
+        return {};
+    }
+    const std::vector<Bytes> arguments = search::prepare_replay(replay_.keyspace, session_.db_index, call.words);
+    if (arguments.empty()) return {};
+    Call prepared{.words = arguments};
+    resolve(prepared);
+    return run(prepared);
 }
 
 Status CommandApplier::run_translation(std::initializer_list<Bytes> words) {

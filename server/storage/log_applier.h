@@ -59,6 +59,7 @@ class CommandApplier : public repl::StreamTarget {
     Status take(Call& call);
     Status execute(Call& call);
     Status run_translation(std::initializer_list<Bytes> words);
+    Status run_search_command(const Call& call);
     Status run_queue();
 
     int database_ = -1;

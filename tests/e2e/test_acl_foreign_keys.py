@@ -53,6 +53,7 @@ VALUES = {
     "cf": "CF.ADD @ ?",
     "cms": "CMS.INITBYDIM @ 8 2;CMS.INCRBY @ 1 #",
     "topk": "TOPK.RESERVE @ 2;TOPK.ADD @ ?",
+    "suggestions": "FT.SUGADD @ ? #",
     "tdigest": "TDIGEST.CREATE @;TDIGEST.ADD @ #",
 }
 RULE = "TS.CREATE @raw;TS.CREATE @rollup;TS.CREATERULE @raw @rollup AGGREGATION sum 10"
@@ -107,6 +108,10 @@ SAMPLES = {
     "ft.profile": [INDEX + "own SEARCH QUERY *"],
     "ft.search": [INDEX + "own * INKEYS 1 @hash"],
     "ft.spellcheck": [INDEX + "own classifie"],
+    "ft.sugadd": ["@suggestions a 1"],
+    "ft.sugdel": ["@suggestions a"],
+    "ft.sugget": ["@suggestions c"],
+    "ft.suglen": ["@suggestions"],
     "ft.syndump": [INDEX + "own"],
     "ft.synupdate": [INDEX + "own group a b"],
     "ft.tagvals": [INDEX + "FT.ALTER own SCHEMA ADD field AS tag TAG;own tag"],

@@ -35,11 +35,11 @@ def test_search_indexes_are_restored_with_their_keys(start, archive):
     write(server, indexes.CREATE_VECTORS.split(), *indexes.documents(50))
     archive.run(server)
     before = write(server, indexes.CREATE.split(), ["FT.ALIASADD", "a", "i"], ["FT.SYNUPDATE", "i", "g", "car", "auto"],
-                   ["SELECT", 2], indexes.CREATE.split())
+                   ["SELECT", 2], indexes.CREATE.split(), ["FT.DICTADD", "words", "TEMPORARY"])
     digest = group.digest(server)
     write(server, ["FLUSHALL"], indexes.CREATE_VECTORS.split())
-    assert "Search indexes in that state: 3" in restore_into(archive, server, "--before-flush", "--dry-run").stdout
-    assert "Search indexes restored: 2" in restore_into(archive, server, "--before-flush").stdout
+    assert "Search indexes in that state: 4" in restore_into(archive, server, "--before-flush", "--dry-run").stdout
+    assert "Search indexes restored: 3" in restore_into(archive, server, "--before-flush").stdout
     assert group.digest(server) == digest
     archive.check(before, "--before-flush")
     without_search = start({"rename-command": 'FT.CREATE ""'})

@@ -122,6 +122,8 @@ class KeyspaceFixture final : private KeyspaceListener {
                         {"ARDELRANGE", "k", "2", "70"},          {"ARRING", "k", "3", "b"}};
             case Type::count_min: return {{"CMS.INCRBY", "k", "a", "3"}, {"CMS.MERGE", "k", "2", "k", "k"}};
             case Type::top_k: return {{"TOPK.INCRBY", "k", "a", "50", "b", "2"}, {"TOPK.LIST", "k", "WITHCOUNT"}};
+            case Type::suggestions:
+                return {{"FT.SUGADD", "k", "ab", "1", "INCR"}, {"FT.SUGGET", "k", "ac", "FUZZY"}};
             case Type::tdigest:
                 return {{"TDIGEST.QUANTILE", "k", "0.3"}, {"TDIGEST.ADD", "k", "1", "2"},
                         {"TDIGEST.MERGE", "k", "1", "k"}, {"TDIGEST.RANK", "k", "1"}};

@@ -81,6 +81,8 @@ std::optional<Options> parse_options(int count, char** words) {
         const Bytes word = words[i];
         if (word == "--json") {
             options.json = true;
+        } else if (word == "--search-commands") {
+            options.search_commands = true;
         } else if (word == "--help" || word == "-h") {
             options.help = true;
         } else if (word == "--biggest" && i + 1 < count) {
@@ -116,6 +118,7 @@ int Checker::run() {
         return 0;
     }
     next_progress_us_ = clock_.steady_us() + kProgressEveryUs;
+    if (options_.search_commands) return print_search_commands();
     if (!options_.json) say("[offset 0] Checking RDB file {}", options_.path);
     const bool opened = check();
     if (options_.json) {
@@ -126,6 +129,17 @@ int Checker::run() {
     }
     std::fflush(out_);
     return trouble_ ? 1 : 0;
+}
+
+int Checker::print_search_commands() {
+    check();
+    if (trouble_) {
+        fmt::print(progress_, "{}: {}\n", options_.path, trouble_->reason);
+        return 1;
+    }
+    for (const std::string& note : inventory_.search().notes) fmt::print(progress_, "{}\n", note);
+    fmt::print(out_, "{}", inventory_.search().commands);
+    return 0;
 }
 
 // ---- Reading ----
@@ -228,6 +242,7 @@ void Checker::say_summary() {
         say("[info] library of functions {}, {} bytes", quoted(library.name), library.bytes);
     for (const auto& [index, bytes] : inventory_.indexes())
         say("[info] search index {} of database {}, {} bytes of graphs", quoted(index.second), index.first, bytes);
+    for (const std::string& note : inventory_.search().notes) say("{}", note);
     if (total.keys == 0) return;
     say("\n{:<8} {:>12} {:>12} {:>14} {:>15}", "database", "keys", "expiring", "elements", "bytes");
     for (const auto& [db, sum] : inventory_.databases())

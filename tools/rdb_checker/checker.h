@@ -33,17 +33,19 @@ struct Options {
     bool help = false;
     std::size_t biggest = 10;
     std::string path = {};
+    bool search_commands = false;
 };
 
 // From the words behind the program's name; nothing if they make no sense.
 [[nodiscard]] std::optional<Options> parse_options(int count, char** words);
 inline constexpr const char* kUsage =
-    "Usage: keel-check-rdb [--json] [--biggest N] <file.rdb>\n"
+    "Usage: keel-check-rdb [--json] [--biggest N] [--search-commands] <file.rdb>\n"
     "  Checks an RDB file of keel, Redis or Valkey (a snapshot, or the base file of an append-only log), and says "
     "what\n"
     "  is in it. Exit status 0 if it is good.\n"
     "  --json       the findings as one JSON object\n"
-    "  --biggest N  names the N keys that take most of the file, 10 unless said otherwise\n";
+    "  --biggest N  names the N keys that take most of the file, 10 unless said otherwise\n"
+    "  --search-commands  prints only the commands that create its search indexes and dictionaries, for redis-cli\n";
 
 class Checker {
   public:
@@ -60,6 +62,7 @@ class Checker {
     void say_verdict();
     void say_summary();
     void say_biggest();
+    int print_search_commands();
     void say_json();
     [[nodiscard]] std::string json_sums();
     [[nodiscard]] std::string json_biggest();

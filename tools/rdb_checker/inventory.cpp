@@ -111,7 +111,8 @@ Status Inventory::add_library(Bytes code) {
 }
 
 void Inventory::on_index_field(Bytes name, Bytes value) {
-    if (name == search::kRecordsField) return;
+    search_.add(name, value);
+    if (name != search::kIndexField && name != search::kGraphField) return;
     const search::SavedIndex index = search::SavedIndex::parse(value);
     indexes_[{index.db, std::string{index.name}}] += name == search::kGraphField ? value.size() : 0;
 }

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "persistence/rdb/snapshot_loader.h"
+#include "tools/rdb_checker/search_report.h"
 
 namespace keel::check_rdb {
 
@@ -64,6 +65,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     [[nodiscard]] const std::map<std::pair<Type, Bytes>, Sum>& kinds() const { return kinds_; }
     [[nodiscard]] const std::vector<Library>& libraries() const { return libraries_; }
     [[nodiscard]] const Indexes& indexes() const { return indexes_; }
+    [[nodiscard]] const SearchReport& search() const { return search_; }
     // The biggest first. Ends the gathering.
     [[nodiscard]] const std::vector<BigKey>& biggest();
 
@@ -86,6 +88,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     std::map<std::pair<Type, Bytes>, Sum> kinds_;
     std::vector<Library> libraries_;
     Indexes indexes_;
+    SearchReport search_;
     std::vector<BigKey> biggest_;  // a heap: the smallest is in front
     std::vector<Seen> seen_;
     std::string last_name_;  // of seen_.back()

@@ -31,7 +31,8 @@ class Catalog final : private KeyObserver {
     struct Counters {
         std::uint64_t queries = 0;
         std::uint64_t timeouts = 0;
-        std::uint64_t restarts = 0;  // of queries
+        std::uint64_t restarts = 0;          // of queries
+        std::uint64_t skipped_commands = 0;  // of the primary or the AOF
     };
     struct Totals {
         std::size_t indexes = 0;

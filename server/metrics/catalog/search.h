@@ -28,6 +28,8 @@ inline constexpr Metric kSearch[] = {
     counter("search_query_restarts", "keel_search_query_restarts_total"),
     describe("Loaded definitions that this server cannot use. They are saved again; the log has the reasons"),
     gauge("search_unsupported_indexes", "keel_search_unsupported_indexes"),
+    describe("Search commands from the primary or the AOF that this server could not apply"),
+    counter("search_skipped_commands", "keel_search_skipped_commands_total"),
     describe("In a cluster: a hash of all definitions and their versions. Primaries that agree have the same"),
     info_only("search_definitions_digest"),
     describe("In a cluster: the names of dropped indexes, aliases and dictionaries that this node stores"),

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "datatypes/all_types.h"
+#include "datatypes/search/migration/replay.h"
 #include "persistence/dump_commands.h"
 #include "persistence/posix_file_system.h"
 #include "tools/backup/archive/stream_scanner.h"
@@ -34,6 +35,8 @@ CommandKeys::CommandKeys() {
 KeyedCommand CommandKeys::analyze(std::span<const Bytes> arguments) {
     using Kind = KeyedCommand::Kind;
     const Command* command = registry_.find(arguments[0]);
+    if (command == nullptr && search::is_search_command(arguments[0]))
+        command = registry_.find(search::public_name(arguments[0]));
     if (command == nullptr)
         return {is_listed(arguments[0], kServerCommands) ? Kind::keyless : Kind::unknown, arguments};
     if (!command->subcommands().empty() && arguments.size() > 1) command = command->subcommand(arguments[1]);

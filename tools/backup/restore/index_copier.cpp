@@ -16,7 +16,7 @@ namespace {
 
 bool is_temporary(const search::SavedIndex& index) {
     const Result<search::SavedIndex::Commands> commands = index.commands();
-    if (!commands) return false;
+    if (!commands || commands->front()[0] == search::kDictionaryCommand) return false;
     const auto arguments = std::span{commands->front()}.subspan(1);
     const Result<search::DefinitionRequest> parsed = search::parse_create(arguments);
     // The destination may understand options of a newer release.
@@ -40,7 +40,7 @@ Result<bool> create_index(client::Connection& server, const search::SavedIndex& 
 Status copy_indexes(const Options& options, std::int64_t only_database, client::Connection& source,
                     Destination& destination, CopyReport& report) {
     KEEL_TRY(const client::InfoFields info, read_info(source, "search"));  // empty on a release without search
-    if (info.number("search_number_of_indexes") + info.number("search_unsupported_indexes") == 0) return {};
+    if (!info.values.contains("search_number_of_indexes")) return {};
     KEEL_TRY(const ReplyValue definitions, request(source, {"DEBUG", "SEARCH-INDEXES"}));
     for (const ReplyValue& definition : definitions.elements) {
         const search::SavedIndex index = search::SavedIndex::parse(definition.text);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Creates the search indexes of the temporary server on the destination, because a flush has dropped them with the keys.
+// Spelling dictionaries count as indexes, and their words are added.
 //
 // Invariants:
 //   1. An index that the destination already has stays unchanged.
