@@ -132,14 +132,14 @@ def measure_cpu(shards: Sequence[SearchServer], single: SearchServer, rounds: in
 
 def measure_frozen(stack: ExitStack, shards: Sequence[SearchServer]) -> Iterator[Row]:
     coordinator = shards[0]
-    coordinator.call("CONFIG", "SET", "cluster-fanout-timeout", FROZEN_TIMEOUT_MS)
+    coordinator.call("CONFIG", "SET", "search-on-timeout", "fail")
     request = "HGET", next(key for key in map("doc:{}".format, itertools.count()) if shard_of(key, len(shards)) == 0), "price"
     clients = [stack.enter_context(coordinator.connect()) for _ in range(CLIENTS)]
     before = latencies_us(coordinator, request, after(FROZEN_TIMEOUT_MS / 1000))
     shards[-1].child.send_signal(signal.SIGSTOP)
     started, is_overdue = time.monotonic(), after(60)
     for client in clients:
-        client.sendall(encode(QUERIES["a rare word"]))
+        client.sendall(encode((*QUERIES["a rare word"], "TIMEOUT", FROZEN_TIMEOUT_MS)))
     during = latencies_us(coordinator, request, lambda: select.select(clients, [], [], 0)[0] or is_overdue())
     yield Row("ms until the first query fails", (time.monotonic() - started) * 1000, "its timeout", FROZEN_TIMEOUT_MS)
     require(not is_overdue() and all(client.recv(1) == b"-" for client in clients), "a query has not failed")
