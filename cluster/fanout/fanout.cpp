@@ -241,7 +241,8 @@ void Fanout::end_if_complete() {
     if (!calls_.empty() || !pending_.empty()) return;
     const bool has_errors = !std::ranges::all_of(parts_, [](const Part& part) { return part.error.empty(); });
     if (options_.needs_stable_slots && !has_errors && (has_overlap_ || covered_ != needed_)) return abort(kSlotsMoved);
-    std::ranges::sort(parts_, {}, &Part::node);
+    // Not by arrival: merges order their ties by the parts, and paging needs the same order each time.
+    std::ranges::sort(parts_, {}, [](const Part& part) { return std::pair{Bytes{part.node}, part.call}; });
     has_ended_ = true;
 }
 

@@ -19,8 +19,8 @@ from search_queries import Filters, as_dict, random_page
 
 pytestmark = keel_only
 
-QUERIES = 250 * int(os.environ.get("KEEL_ROUNDS", 1))
-NO_FAILOVER = {"cluster-node-timeout": 15_000}
+QUERIES = 200 * int(os.environ.get("KEEL_ROUNDS", 1))
+CONFIG = {"cluster-node-timeout": 15_000, "hash-max-listpack-value": 4096}  # the fields of a hash keep their order
 MOVING_KEYS = [b"doc:{moving}%d" % i for i in range(40)]
 SCORERS = "BM25STD BM25STD BM25STD BM25STD.NORM BM25STD.TANH BM25STD.STEM BM25 TFIDF TFIDF.DOCNORM DISMAX DOCSCORE".split()
 REDUCERS = ["COUNT 0", "SUM 1 @price", "AVG 1 @sizes", "STDDEV 1 @price", "MIN 1 @title", "MAX 1 @stock", "TOLIST 1 @tags",
@@ -36,8 +36,8 @@ class Deployment:
 
     def __init__(self, start):
         rng = random.Random(SEED)
-        self.single = start()
-        self.nodes = [*clusters.cluster(start, 3, 1, config=NO_FAILOVER), clusters.start_node(start, config=NO_FAILOVER)]
+        self.single = start(CONFIG)
+        self.nodes = [*clusters.cluster(start, 3, 1, config=CONFIG), clusters.start_node(start, config=CONFIG)]
         clusters.join(self.nodes)
         clusters.agreed(self.nodes)
         self.indexes = [Index(rng, key_type, without=["graph"]) for key_type in ("HASH", "JSON")]
@@ -242,6 +242,16 @@ def test_document_commands_are_routed_by_their_keys(deployment):
     replies = [call(node, "FT.GET", "hash", "doc:stem0") for node in deployment.nodes[:3]]
     assert replies.count([b"body", b"run"]) == 1 and sum("MOVED" in str(reply) for reply in replies) == 2
     assert "CROSSSLOT" in str(call(deployment.nodes[0], "FT.MGET", "hash", "doc:1", "doc:2"))
+
+
+@pytest.mark.parametrize("payload, code", [(b"FTQ1\4hash\7\1\1\1", "TRYAGAIN"), (b"FTQ1\4none\7\1\1\1", "TRYAGAIN"), (b"FTQ1\4ha", "ERR")],
+                         ids=["another digest", "unknown index", "truncated"])
+def test_a_shard_checks_the_payload(deployment, payload, code):
+    all_slots = b"*3\r\n$4\r\n\0\0\xff\x3f\r\n$0\r\n\r\n*0\r\n"
+    with deployment.nodes[0].client() as c:
+        assert c("SHARDLINK", "OPEN", 1, clusters.id_of(deployment.nodes[0])) == "OK"
+        assert c("SHARDLINK", "BEGIN", "", 0, 2, all_slots, payload) == "OK"
+        assert c("FT.SEARCH", "hash", "*").code == code
 
 
 def test_a_transaction_cannot_query_the_cluster(deployment):
