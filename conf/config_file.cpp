@@ -17,6 +17,7 @@
 #include "conf/near_name.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
+#include "protocol/base/number.h"
 #include "protocol/base/words.h"
 
 namespace keel {
@@ -220,7 +221,7 @@ Status Config::load_module(Bytes path, std::span<const std::string> arguments) {
         if (parameter == nullptr || i + 1 == arguments.size()) {
             add_note(fmt::format("The argument '{}' of 'loadmodule {}' is ignored.", arguments[i], path));
             const bool is_flag = i + 1 < arguments.size() && !builtin->parameter_for(arguments[i + 1]).empty();
-            if (is_flag) --i;
+            if (is_flag || (i + 2 < arguments.size() && parse_integer(arguments[i + 2]))) --i;  // NOGC MINPREFIX 1
         } else if (!configured_.contains(parameter)) {
             // As with an included file, CONFIG REWRITE must override a line that it cannot edit.
             KEEL_TRY(say(*parameter, arguments.subspan(i + 1, 1), Source::included_file));

@@ -50,7 +50,7 @@ VALUES = {
     "array": [["ARINSERT", "k", *TEXTS]],
     "count-min": [["CMS.INITBYDIM", "k", 53_000, 5]],
     "top-k": [["TOPK.RESERVE", "k", 4000, 4000, 3, 0.9], ["TOPK.ADD", "k", *TEXTS]],
-    "suggestions": [["FT.SUGADD", "k", text, 1] for text in TEXTS],
+    "suggestions": [["FT.SUGADD", "k", i, 1, "PAYLOAD", text] for i, text in enumerate(TEXTS)],
     "t-digest": [["TDIGEST.CREATE", "k", "COMPRESSION", 20_000], ["TDIGEST.ADD", "k", *range(33_000)]],
 }
 READS = {
