@@ -201,13 +201,12 @@ def drop_index(step):
 
 
 @action(lossless=True, weight=0)
-def time_out_queries(step):
-    """Pause the clients of a primary in a step that claims to have no fault."""
-    FAULTLESS_ACTIONS.add("time_out_queries")
-    for node in step.cluster.servers:
-        node.call("CONFIG", "SET", "cluster-fanout-timeout", 10)
-    for _ in range(10):
-        step.note("CLIENT PAUSE")
-        step.any_shard().primary.pipeline([("CLIENT", "PAUSE", 500), ("PING",)])
-    for node in step.cluster.servers:
-        node.call("CONFIG", "SET", "cluster-fanout-timeout", 30000)
+def refuse_queries(step):
+    """Let the replicas refuse all clients, in a step that claims to have no fault."""
+    FAULTLESS_ACTIONS.add("refuse_queries")
+    replicas = [shard.replicas[0] for shard in step.cluster.shards]
+    for node in replicas:
+        node.pipeline([("CONFIG", "SET", "maxclients", 1), ("CLIENT", "KILL", "TYPE", "normal")])
+    step.workload.await_progress(50)
+    for node in replicas:
+        node.call("CONFIG", "SET", "maxclients", 1000)

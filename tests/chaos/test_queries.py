@@ -20,7 +20,7 @@ def test_long(chaos):
 @pytest.mark.parametrize("action, check, detail", [
     ("query_one_shard", Check.QUERIES, "TS.MRANGE"),
     ("drop_index", Check.INDEXES, "are missing"),
-    ("time_out_queries", Check.CLIENTS, "queries were answered"),
+    ("refuse_queries", Check.CLIENTS, "queries were answered"),
 ])
 def test_control(chaos, tmp_path, action, check, detail):
     status, output = chaos(*SMALL_CLUSTER, "--load", Path(__file__).with_name("sabotage.py"), "--actions", action, "--logs", tmp_path)

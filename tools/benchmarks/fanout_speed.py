@@ -132,7 +132,6 @@ def measure_cpu(shards: Sequence[SearchServer], single: SearchServer, rounds: in
 
 def measure_frozen(stack: ExitStack, shards: Sequence[SearchServer]) -> Iterator[Row]:
     coordinator = shards[0]
-    coordinator.call("CONFIG", "SET", "search-on-timeout", "fail")
     request = "HGET", next(key for key in map("doc:{}".format, itertools.count()) if shard_of(key, len(shards)) == 0), "price"
     clients = [stack.enter_context(coordinator.connect()) for _ in range(CLIENTS)]
     before = latencies_us(coordinator, request, after(FROZEN_TIMEOUT_MS / 1000))
