@@ -218,7 +218,8 @@ constexpr CommandSpec kAggregateSpecs[] = {
      .syntax = "index SEARCH query [SCORER scorer] [YIELD_SCORE_AS name] VSIM field vector "
                "[(KNN|RANGE) count:integer option [option ...]] [FILTER filter] [YIELD_SCORE_AS name] "
                "[COMBINE (RRF|LINEAR) count:integer option [option ...]] [NOSORT] [clause [clause ...]] "
-               "[PARAMS count:integer name value [name value ...]] [TIMEOUT timeout:integer]"},
+               "[PARAMS count:integer name value [name value ...]] [TIMEOUT timeout:integer]",
+     .tips = kVarying},
     {.name = "ft.cursor",
      .arity = at_least(2),
      .group = Group::search,

@@ -96,7 +96,8 @@ constexpr CommandSpec kProfileSpecs[] = {
      .since = "8.0.0",
      .complexity = "That of the query",
      .summary = "Runs a query, and returns its results with the time of each part.",
-     .syntax = "index (SEARCH|AGGREGATE|HYBRID) [LIMITED] QUERY query [argument [argument ...]]"},
+     .syntax = "index (SEARCH|AGGREGATE|HYBRID) [LIMITED] QUERY query [argument [argument ...]]",
+     .tips = kVarying},
 };
 
 }  // namespace
