@@ -22,10 +22,10 @@ void drop_tag_scores(QueryNode& node) {
 
 // LOAD comes first and LIMIT last, wherever they are written.
 void order_hybrid_clauses(std::vector<Clause>& clauses, bool has_cursor) {
-    std::ranges::stable_partition(clauses, is_load);
-    const auto limits =
-        std::ranges::stable_partition(clauses, [](const Clause& one) { return one.kind != Clause::Kind::limit; });
-    if (limits.empty() && !has_cursor)
+    std::stable_partition(clauses.begin(), clauses.end(), is_load);
+    const auto limits = std::stable_partition(clauses.begin(), clauses.end(),
+                                              [](const Clause& one) { return one.kind != Clause::Kind::limit; });
+    if (limits == clauses.end() && !has_cursor)
         clauses.push_back({.kind = Clause::Kind::limit, .limit = {.count = kDefaultHybridRows}});
 }
 
