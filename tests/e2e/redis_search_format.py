@@ -44,7 +44,8 @@ def field(name, kind, *details, path=None, options=0, column=-1):
     return name, optional(path), kind, options, column, details
 
 
-def index(version, name, fields, flags=DEFAULT_FLAGS, on="HASH", rule=(None,) * 4, score=1.0, language=0, lists=(), timeout=-1000, aliases=()):
+def index(version, name, fields, flags=DEFAULT_FLAGS, on="HASH", rule=(None,) * 4, score=1.0, language=0, lists=(), timeout=-1000,
+          aliases=()):
     return (name, flags, fields, on, ["doc:"], *map(optional, rule), score, language, (0,) * (version >= 24), lists, timeout, list(aliases))
 
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/suggestions/completion.h"
 
+#include <cfloat>
 #include <cmath>
 
 #include "datatypes/search/text/tokenizer.h"
@@ -13,6 +14,14 @@ constexpr float kExactRank = 2147483648.0F;
 constexpr double kFuzzyFactor = 0.1353352832366127;  // exp(-2)
 
 constexpr std::size_t kDescentCost = 1024;  // for a StepMeter
+
+// An upper bound of positive ranks. It stays tight if the best score and the best length belong to different nodes.
+double bound_by_weight(const Bounds& bounds, std::uint16_t prefix_length) {
+    constexpr double kRoundingMargin = 1.00001;
+    const double length = std::max(bounds.min_length, prefix_length);
+    const double factor = std::sqrt(std::max(1.0, length / (1 + length - prefix_length)));
+    return std::max(bounds.max_weight, FLT_MIN) * factor * kRoundingMargin;
+}
 
 int compare_prefix(const Node& node, Bytes prefix) { return node.folded().substr(0, prefix.size()).compare(prefix); }
 
@@ -64,7 +73,9 @@ void Completion::push(const Node* node, bool is_subtree, bool is_fuzzy) {
                                ? std::max({bounds.min_length - length_, length_ - bounds.max_length, 0})
                                : std::max(bounds.max_length - length_, length_ - bounds.min_length);
     const float score = is_fuzzy ? static_cast<float>(bounds.max_score * kFuzzyFactor) : bounds.max_score;
-    queue_.push({node, static_cast<float>(score / std::sqrt(1.0 + difference)), is_subtree, is_fuzzy});
+    double rank = score / std::sqrt(1.0 + difference);
+    if (is_subtree && rank > 0) rank = std::min(rank, bound_by_weight(bounds, length_) * (is_fuzzy ? kFuzzyFactor : 1));
+    queue_.push({node, static_cast<float>(rank), is_subtree, is_fuzzy});
 }
 
 void Completion::push_range(const Node* tree, Position position, bool is_fuzzy, Covered covered) {

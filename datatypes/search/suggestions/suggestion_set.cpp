@@ -40,7 +40,8 @@ Node* update_bounds(Node* node) {
         if (child == nullptr) continue;
         bounds = {std::max(bounds.max_score, child->subtree.max_score),
                   std::min(bounds.min_length, child->subtree.min_length),
-                  std::max(bounds.max_length, child->subtree.max_length)};
+                  std::max(bounds.max_length, child->subtree.max_length),
+                  std::max(bounds.max_weight, child->subtree.max_weight)};
     }
     node->subtree = bounds;
     return node;

@@ -10,6 +10,8 @@
 //   3. `subtree` covers a node and its descendants. No score is NaN.
 #pragma once
 
+#include <algorithm>
+#include <cmath>
 #include <memory>
 
 #include "datatypes/digest/value_digest.h"
@@ -25,6 +27,7 @@ struct Bounds {
     float max_score;
     std::uint16_t min_length;
     std::uint16_t max_length;
+    float max_weight;  // score / sqrt(length)
 };
 
 struct Node {
@@ -46,7 +49,9 @@ struct Node {
         return folded_bytes == 0 ? text() : Bytes{payload().data() + payload_bytes, folded_bytes};
     }
     [[nodiscard]] Order order() const { return {folded(), text()}; }
-    [[nodiscard]] Bounds own_bounds() const { return {score, length, length}; }
+    [[nodiscard]] Bounds own_bounds() const {
+        return {score, length, length, score / std::sqrt(std::max<float>(length, 1))};
+    }
     [[nodiscard]] std::size_t bytes() const { return sizeof(Node) + text_bytes + payload_bytes + folded_bytes; }
 };
 
