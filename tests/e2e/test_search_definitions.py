@@ -1,0 +1,253 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Indexes, aliases, synonyms and dictionaries are the same on all nodes of a cluster."""
+import concurrent.futures
+import itertools
+import os
+import shutil
+
+import pytest
+
+import backups
+import cluster_tool
+import clusters
+import group
+import indexes
+import slot_migrations
+from clusters import id_of, order
+from keel import wait_for
+from slot_migrations import SLOT, TAG, run
+
+CREATE = "FT.CREATE i SCHEMA t TEXT"
+CONFIG = dict(cluster_tool.STEADY, **backups.SERVER_CONFIG,
+              **{"shutdown-timeout": 0, "propagation-error-behavior": "panic", "cluster-databases": 2})
+
+
+def call(node, command):
+    return run(node, *command.split())
+
+
+def change(node, *commands):
+    for command in commands:
+        assert call(node, command) == "OK", command
+
+
+def names(node):
+    with node.client() as c:
+        return indexes.names(c)
+
+
+def metric(node, name):
+    return int(node.info("search")["search_" + name])
+
+
+def state(node):
+    return node.info("search")["search_definitions_digest"], call(node, "DEBUG SEARCH-INDEXES")
+
+
+def are_equal(nodes):
+    return all(state(node) == state(nodes[0]) for node in nodes[1:])
+
+
+def converge(nodes, expected):
+    wait_for(lambda: are_equal(nodes), 30)
+    assert names(nodes[0]) == expected
+
+
+def add_documents(nodes):
+    for node, slots in zip(nodes, clusters.ranges(2)):
+        assert run(node, "HSET", clusters.key_in(slots), "t", "car") == 1
+
+
+def key_count(nodes):
+    return sum(call(node, "DBSIZE") for node in nodes)
+
+
+@pytest.fixture(scope="module")
+def shared_nodes(start_for_file):
+    return clusters.cluster(start_for_file, 2, 1, config=dict(CONFIG, appendonly="yes"))
+
+
+@pytest.fixture
+def nodes(shared_nodes):
+    """Two primaries, and a replica of the first."""
+    for node in shared_nodes[:2]:
+        change(node, "FLUSHALL")
+    return shared_nodes
+
+
+def test_all_primaries_have_a_change_when_it_returns(nodes):
+    commands = [CREATE, "FT.ALIASADD a i", "FT.ALTER a SCHEMA ADD n NUMERIC", "FT.SYNUPDATE a g Car auto",
+                "FT.SYNUPDATE i f car", "FT.CREATE j SCHEMA g TAG", "FT.ALIASUPDATE a j", "FT.ALIASADD b j",
+                "FT.ALIASDEL b", "FT.DROPINDEX a", "FT.CREATE j SCHEMA g TAG", "FT.ALIASADD a i", "FT.DROP j KEEPDOCS"]
+    for node, command in zip(itertools.cycle(nodes[:2]), commands):
+        before = state(node)
+        change(node, command)
+        assert are_equal(nodes[:2]) and state(node) != before
+        wait_for(lambda: are_equal(nodes))
+    assert call(nodes[1], CREATE) == "Index already exists"
+    assert call(nodes[1], "FT.DROPINDEX j DD") == "Unknown index name"
+    assert call(nodes[0], "FT.DICTADD d x y") == 2 and call(nodes[1], "FT.DICTDEL d x z") == 1
+    wait_for(lambda: all(list(call(node, "FT.DICTDUMP d")) == [b"y"] for node in nodes))
+
+
+def test_a_change_does_not_rebuild_the_index(nodes):
+    add_documents(nodes)
+    change(nodes[0], "FT.CREATE i SKIPINITIALSCAN SCHEMA t TEXT", "FT.ALTER i SKIPINITIALSCAN SCHEMA ADD n NUMERIC",
+           "FT.ALIASADD a i", "FT.SYNUPDATE i g SKIPINITIALSCAN car auto")
+    converge(nodes, ["i"])
+    assert not any(metric(node, "building_indexes") + metric(node, "documents") for node in nodes)
+    change(nodes[0], "FT.ALTER i SCHEMA ADD g TAG")
+    wait_for(lambda: all(metric(node, "documents") == 1 for node in nodes))
+
+
+def test_concurrent_commands_are_serialized(nodes):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        assert sorted(pool.map(call, nodes[:2] * 4, [CREATE] * 8)) == ["Index already exists"] * 7 + ["OK"]
+        list(pool.map(change, nodes[:2] * 4, ["FT.ALTER i SCHEMA ADD added%d TAG" % i for i in range(8)]))
+    assert are_equal(nodes[:2]) and all(b"added%d" % i in state(nodes[0])[1][0] for i in range(8))
+
+
+def test_refused_commands(nodes):
+    assert "cluster mode" in call(nodes[0], "FT.CREATE i TEMPORARY 5 SCHEMA t TEXT")
+    assert "Only the nodes" in call(nodes[0], "FT._MERGE x") and "Only the nodes" in call(nodes[0], "FT._RECORDS 0 x")
+    assert "needs all shards" in run(nodes[0], "EVAL", "return redis.call(unpack(ARGV))", 0, *CREATE.split())
+    with nodes[0].client() as c:
+        assert "needs all shards" in c.pipeline([["MULTI"], CREATE.split(), ["EXEC"]])[2][0]
+    assert call(nodes[2], CREATE).startswith("READONLY")
+    converge(nodes, [])
+
+
+def test_the_acl_of_one_shard_prevents_a_change_on_all(nodes):
+    add_documents(nodes)
+    change(nodes[0], CREATE, "ACL SETUSER u on >p +@all ~*")
+    change(nodes[1], "ACL SETUSER u on >p +@all %R~*")
+    with nodes[0].client() as c:
+        c("AUTH", "u", "p")
+        for command in ("FT.DROPINDEX i DD", "FT.DICTADD d x"):
+            error = c(*command.split())
+            assert "NOPERM" in error and clusters.at(nodes[1]) in error
+        assert key_count(nodes[:2]) == 2 and names(nodes[0]) == names(nodes[1]) == ["i"]
+        change(nodes[1], "ACL SETUSER u resetkeys ~*")
+        assert c("FT.DROPINDEX", "i", "DD") == "OK"
+    converge(nodes, [])
+    assert key_count(nodes) == 0
+
+
+def test_flushes_drop_the_indexes_but_not_a_later_one(nodes):
+    for primaries in itertools.permutations(nodes[:2]):
+        for node in primaries:
+            change(node, "FLUSHALL")
+        assert names(nodes[0]) == names(nodes[1]) == []
+        change(nodes[0], CREATE, "FT.ALIASADD a i")
+    with nodes[0].client() as c:
+        indexes.run(c, "SELECT 1", CREATE, "FLUSHDB")
+    converge(nodes, ["i"])
+    assert metric(nodes[1], "number_of_indexes") == 1
+
+
+@pytest.mark.parametrize("preamble", ["yes", "no"])
+def test_files_keep_versions_and_tombstones(nodes, preamble):
+    node = nodes[1]
+    change(node, CREATE, "FT.ALIASADD a i", "FT.CREATE j SCHEMA g TAG", "CONFIG SET aof-use-rdb-preamble " + preamble)
+    call(node, "FT.DICTADD d x")
+    call(node, "BGREWRITEAOF")
+    wait_for(lambda: not any(int(node.info()["aof_rewrite_" + name]) for name in ("in_progress", "scheduled")))
+    change(node, "FT.ALTER i SCHEMA ADD n NUMERIC", "FT.DROPINDEX j")
+    before = state(node)
+    for command in ("DEBUG LOADAOF", "DEBUG RELOAD"):
+        change(node, command)
+        assert state(node) == before
+        assert call(node, CREATE) == "Index already exists" and state(node) == before
+
+
+def test_dd_deletes_on_both_sides_of_a_key_by_key_migration(nodes):
+    source, target, _ = nodes
+    change(source, CREATE)
+    assert [run(source, "HSET", TAG + name, "t", "car") for name in "ab"] == [1, 1]
+    order(target, "SETSLOT", SLOT, "IMPORTING", id_of(source))
+    order(source, "SETSLOT", SLOT, "MIGRATING", id_of(target))
+    assert run(source, "MIGRATE", *clusters.address_of(target), TAG + "a", 0, 30000) == "OK"
+    change(target, "FT.DROP i")
+    for node in (source, target):
+        assert slot_migrations.stored(node) == 0
+        order(node, "SETSLOT", SLOT, "STABLE")
+
+
+def test_dd_during_an_atomic_migration_reaches_the_target(nodes):
+    source, target, _ = nodes
+    change(source, CREATE)
+    add_documents(nodes)
+    slot_migrations.put_keys(source, 2000)
+    with source.client() as c:
+        c.pipeline([["HSET", "%sdoc%d" % (TAG, i), "t", "car"] for i in range(300)])
+    slot_migrations.hold_snapshot(source)
+    slot_migrations.begin(source, target)
+    slot_migrations.wait_state(source, "snapshotting")
+    change(target, "FT.CREATE j SCHEMA t TEXT", "FT.DROPINDEX i DD")
+    slot_migrations.hold_snapshot(source, False)
+    slot_migrations.wait_state(source, "success")
+    assert slot_migrations.stored(target) == 2000
+    clusters.agreed(nodes)
+    wait_for(lambda: slot_migrations.stored(source) == 0)
+    slot_migrations.migrate(target, source)
+    clusters.agreed(nodes)
+
+
+def test_a_backup_restores_the_indexes_that_a_flush_has_dropped(nodes, start, archive):
+    change(nodes[0], CREATE)
+    add_documents(nodes)
+    writer = archive.run("--cluster", backups.address(nodes[0]))
+    archive.wait_for()
+    change(nodes[0], "FT.ALIASADD a i", "FT.ALTER i SCHEMA ADD n NUMERIC", "FT.CREATE j SCHEMA g TAG", "FT.DROPINDEX j")
+    before = state(nodes[0])
+    archive.wait_for()
+    change(nodes[0], "FLUSHALL")
+    converge(nodes, [])
+    change(nodes[1], "FLUSHALL")
+    archive.command("restore", "--before-flush", "--into", backups.address(nodes[1]))
+    assert state(nodes[0])[1] == state(nodes[1])[1] == before[1]
+    writer.stop()
+    archive.command("verify")
+    directory = archive.new_path()
+    archive.command("restore", "--before-flush", "--dir", directory)
+    for shard in directory.iterdir():
+        assert state(clusters.start_node(start, config=dict(CONFIG, dir=shard, appendonly="yes"))) == before
+
+
+def test_a_node_joins_with_the_file_of_a_standalone_server(start):
+    server = start()
+    change(server, CREATE, "FT.CREATE own SCHEMA g TAG", "FT.ALIASADD a own", "SAVE")
+    old, = clusters.cluster(start, 1, config=CONFIG)
+    with old.client() as c:
+        indexes.run(c, "MULTI", CREATE, "FT.DROPINDEX i DD", "FT.CREATE j SCHEMA g TAG", "EXEC")
+    new = clusters.start_node(start, config=CONFIG)
+    shutil.copy(server.file("dump.rdb"), new.file("dump.rdb"))
+    change(new, "DEBUG RELOAD NOSAVE")
+    change(old, "ACL SETUSER default -shardlink")
+    clusters.join([old, new])
+    wait_for(lambda: metric(new, "definition_failing_peers") == 1)
+    assert "Cannot get the search index definitions" in new.log()
+    assert "other search definitions" in cluster_tool.run("status", via=old, status=1).stdout
+    change(old, "ACL SETUSER default +@all")
+    converge([old, new], ["j", "own"])
+    change(new, "FLUSHALL")
+    converge([old, new], ["j", "own"])
+    order(new, "RESET", "HARD")
+    assert names(new) == [] and metric(new, "definition_tombstones") == 0 and names(old) == ["j", "own"]
+
+
+def test_restarted_and_promoted_nodes_catch_up(start):
+    first, second, replica = nodes = clusters.cluster(start, 2, 1, config=CONFIG)
+    assert int(first.info("all")["cluster_fanout_requests"]) == 0
+    change(second, CREATE, "SAVE", "FT.DROPINDEX i", "FT.CREATE j SCHEMA g TAG")
+    group.together(first, replica)
+    order(replica, "FAILOVER")
+    wait_for(lambda: first.info("replication")["role"] == "slave")
+    clusters.stop(second)
+    assert clusters.at(second) in call(replica, "FT.DROPINDEX j")
+    clusters.start_again(second)
+    converge(nodes, ["j"])
+    clusters.stop(second)
+    os.remove(second.file("dump.rdb"))
+    clusters.start_again(second)
+    converge(nodes, ["j"])
