@@ -69,6 +69,8 @@ class SharedDefinitions final : private KeyObserver {
     std::function<std::string()> node_id;
     // The node has restarted without its data. A write would make its replicas appear to lag.
     std::function<bool()> awaits_failover;
+    // The node has no definitions yet, although the cluster may have some. Also on a replica.
+    std::function<bool()> awaits_definitions;
 
   private:
     void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,

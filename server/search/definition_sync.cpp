@@ -5,6 +5,7 @@
 
 #include <charconv>
 
+#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
 #include "protocol/base/setting_profile.h"
 #include "server/cluster/cluster_node.h"
@@ -36,6 +37,10 @@ DefinitionSync::DefinitionSync(const ClusterDependencies& deps, FanoutService& f
     : deps_(deps), fanout_(fanout), shared_(shared) {
     shared.node_id = [&deps] { return deps.cluster->rules().nodes().self().id; };
     shared.awaits_failover = [&deps] { return deps.cluster->rules().is_silent(); };
+    shared.awaits_definitions = [this] {
+        if (!shared_.table().all().empty() || search::has_definitions(deps_.keyspace)) return false;
+        return shared_.awaits_failover() || !announced_digests().empty();
+    };
     fanout.run_flush = [&deps, &shared](Context& cx, int db, const std::function<void()>& clear) {
         shared.adopt_unversioned();
         shared.flush(cx, db, deps.cluster->rules().nodes().self().slot_count != 0, clear);

@@ -98,6 +98,7 @@ SAMPLES = {
     "ft.dictadd": ["@words one"],
     "ft.dictdel": ["@words one"],
     "ft.dictdump": ["@words"],
+    "ft.drop": ["FT.CREATE gone PREFIX 1 @new SCHEMA field TEXT;gone"],
     "ft.dropindex": ["FT.CREATE gone PREFIX 1 @new SCHEMA field TEXT;gone DD"],
     "ft.explain": [INDEX + "own *"],
     "ft.explaincli": [INDEX + "own *"],

@@ -70,6 +70,8 @@ def test_a_dead_shard_is_given_up_only_on_request(start):
 def test_shards_with_voters(start):
     old = created(start, 3, replicas=2, config=VOTERS)
     data = store(old, skewed_keys([2000]))
+    with old[0].client() as c:
+        assert c("FT.CREATE", "i", "SCHEMA", "t", "TEXT") == "OK"
     new = empty_nodes(start, 3, config=VOTERS)
     assert "name 2 replicas after it" in refusal("add", at(new[0]), via=old[0])
     assert tool("add", *map(at, new), via=old[0])["moves"]
@@ -77,6 +79,7 @@ def test_shards_with_voters(start):
 
     tool("remove", *map(at, old), via=old[0])
     assert all(len(view(node)) == 1 and key_count(node) == 0 for node in old)
+    assert [node.info("search")["search_number_of_indexes"] for node in (old[0], new[0])] == ["0", "1"]
     assert missing(new, data) == []
 
     wait_for(lambda: new[0].info()["consistency_state"] == "ready")

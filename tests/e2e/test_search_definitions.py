@@ -14,10 +14,12 @@ import group
 import indexes
 import slot_migrations
 from clusters import id_of, order
-from keel import wait_for
+from keel import plain_only, wait_for
+from resp import Error
 from slot_migrations import SLOT, TAG, run
 
 CREATE = "FT.CREATE i SCHEMA t TEXT"
+EXISTS = Error("Index already exists")
 CONFIG = dict(cluster_tool.STEADY, **backups.SERVER_CONFIG,
               **{"shutdown-timeout": 0, "propagation-error-behavior": "panic", "cluster-databases": 2})
 
@@ -84,8 +86,8 @@ def test_all_primaries_have_a_change_when_it_returns(nodes):
         change(node, command)
         assert are_equal(nodes[:2]) and state(node) != before
         wait_for(lambda: are_equal(nodes))
-    assert call(nodes[1], CREATE) == "Index already exists"
-    assert call(nodes[1], "FT.DROPINDEX j DD") == "Unknown index name"
+    assert call(nodes[1], CREATE) == EXISTS
+    assert call(nodes[1], "FT.DROPINDEX j DD") == Error("Unknown index name")
     assert call(nodes[0], "FT.DICTADD d x y") == 2 and call(nodes[1], "FT.DICTDEL d x z") == 1
     wait_for(lambda: all(list(call(node, "FT.DICTDUMP d")) == [b"y"] for node in nodes))
 
@@ -102,7 +104,7 @@ def test_a_change_does_not_rebuild_the_index(nodes):
 
 def test_concurrent_commands_are_serialized(nodes):
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        assert sorted(pool.map(call, nodes[:2] * 4, [CREATE] * 8)) == ["Index already exists"] * 7 + ["OK"]
+        assert sorted(pool.map(call, nodes[:2] * 4, [CREATE] * 8)) == [EXISTS] * 7 + ["OK"]
         list(pool.map(change, nodes[:2] * 4, ["FT.ALTER i SCHEMA ADD added%d TAG" % i for i in range(8)]))
     assert are_equal(nodes[:2]) and all(b"added%d" % i in state(nodes[0])[1][0] for i in range(8))
 
@@ -157,9 +159,10 @@ def test_files_keep_versions_and_tombstones(nodes, preamble):
     for command in ("DEBUG LOADAOF", "DEBUG RELOAD"):
         change(node, command)
         assert state(node) == before
-        assert call(node, CREATE) == "Index already exists" and state(node) == before
+        assert call(node, CREATE) == EXISTS and state(node) == before
 
 
+@plain_only
 def test_dd_deletes_on_both_sides_of_a_key_by_key_migration(nodes):
     source, target, _ = nodes
     change(source, CREATE)
@@ -193,6 +196,7 @@ def test_dd_during_an_atomic_migration_reaches_the_target(nodes):
     clusters.agreed(nodes)
 
 
+@plain_only
 def test_a_backup_restores_the_indexes_that_a_flush_has_dropped(nodes, start, archive):
     change(nodes[0], CREATE)
     add_documents(nodes)
@@ -214,6 +218,7 @@ def test_a_backup_restores_the_indexes_that_a_flush_has_dropped(nodes, start, ar
         assert state(clusters.start_node(start, config=dict(CONFIG, dir=shard, appendonly="yes"))) == before
 
 
+@plain_only
 def test_a_node_joins_with_the_file_of_a_standalone_server(start):
     server = start()
     change(server, CREATE, "FT.CREATE own SCHEMA g TAG", "FT.ALIASADD a own", "SAVE")
@@ -227,7 +232,7 @@ def test_a_node_joins_with_the_file_of_a_standalone_server(start):
     clusters.join([old, new])
     wait_for(lambda: metric(new, "definition_failing_peers") == 1)
     assert "Cannot get the search index definitions" in new.log()
-    assert "other search definitions" in cluster_tool.run("status", via=old, status=1).stdout
+    assert "other search definitions" in cluster_tool.run("status", via=old, status=3).stdout
     change(old, "ACL SETUSER default +@all")
     converge([old, new], ["j", "own"])
     change(new, "FLUSHALL")
@@ -251,3 +256,22 @@ def test_restarted_and_promoted_nodes_catch_up(start):
     os.remove(second.file("dump.rdb"))
     clusters.start_again(second)
     converge(nodes, ["j"])
+
+
+def test_each_shard_applies_the_consistency_level(start):
+    nodes = clusters.cluster(start, 2, 4, config=dict(CONFIG, **{"consistency-voters": 3}))
+    wait_for(lambda: all(node.info()["consistency_state"] == "ready" for node in nodes[:2]), 30)
+    change(nodes[0], "CONSISTENCY QUORUM " + CREATE)
+    for replica in nodes[3::2]:
+        clusters.stop(replica)
+    error = call(nodes[0], "CONSISTENCY QUORUM TIMEOUT 200 FT.DROPINDEX i")
+    assert isinstance(error, Error), error
+
+
+def test_a_node_without_the_definitions_does_not_deny_an_index(start):
+    old, = clusters.cluster(start, 1, config=CONFIG)
+    change(old, CREATE, "ACL SETUSER default -shardlink")
+    new = clusters.start_node(start, config=CONFIG)
+    clusters.join([old, new])
+    wait_for(lambda: metric(new, "definition_failing_peers") == 1)
+    assert call(new, "FT.SYNDUMP i").startswith("TRYAGAIN")

@@ -6,6 +6,7 @@
 #include "datatypes/command/slicer.h"
 #include "datatypes/search/commands/commands.h"
 #include "datatypes/search/commands/definition_change.h"
+#include "datatypes/search/shared_definitions.h"
 
 namespace keel::search {
 
@@ -98,6 +99,8 @@ Result<std::shared_ptr<Index>> next_index(Context& cx) {
         return index_of_payload(cx, request->payload());
     std::shared_ptr<Index> index = catalog->find(cx.db(), name);
     if (index == nullptr) {
+        if (cx.shards != nullptr && !cx.command->is(Flag::write) && catalog->shared->awaits_definitions())
+            return Error{"TRYAGAIN This node has not yet received the search indexes of the cluster"};
         const UnsupportedIndexes::Kept* const kept = catalog->unsupported().find(cx.db(), name);
         return kept == nullptr ? Error{kUnknownIndex} : Error{"ERR The saved index cannot be used: " + kept->reason};
     }

@@ -37,6 +37,8 @@ class DefinitionModel {
         DefinitionRecords known;
         for (const Primary& node : nodes_) {
             for (const auto& [key, record] : node.table.all()) known.push_back(record);
+            const DefinitionRecords in_transit = *decode_records(node.page.value_or(""));
+            known.insert(known.end(), in_transit.begin(), in_transit.end());
         }
         for (std::size_t i = 0; i < 100 * kNodes; ++i) exchange(nodes_[i % kNodes], /*has_faults=*/false);
         for (Primary& node : nodes_) {
@@ -98,7 +100,8 @@ class DefinitionModel {
             check_drops(node);
         }
         for (const Primary& other : nodes_) {
-            if (&other != &node && (!has_faults || arrives(node, other))) node.announced[id_of(other)] = other.table.digest();
+            if (&other != &node && (!has_faults || arrives(node, other)))
+                node.announced[id_of(other)] = other.table.digest();
         }
         node.schedule.set_digests(node.table.digest(), node.announced);
         const auto request = node.schedule.next_request(now_us_);
