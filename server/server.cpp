@@ -146,6 +146,10 @@ void apply_feed_settings(Server& server) {
     server.feeds->directory().configure();
 }
 
+[[gnu::noinline]] std::uint64_t cluster_buffer_bytes(Server& server) {
+    return server.cluster->transfers().buffer_bytes() + (server.fanout ? server.fanout->sessions().unsent_bytes() : 0);
+}
+
 void set_up_fanout(Server& server) {
     server.fanout = std::make_unique<FanoutService>(FanoutDependencies{
         server.cluster_deps, server.users, server.lazy_free,
@@ -182,7 +186,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
               [this, untold = UntoldChanges{effects}]() mutable {
                   const std::uint64_t buffers =
                       stream_buffer_bytes(*this) + clients.oversized().bytes() + keyspace.views.extra_bytes() +
-                      (cluster ? cluster->transfers().buffer_bytes() : 0) + (tier ? tier->buffer_bytes() : 0);
+                      (cluster ? cluster_buffer_bytes(*this) : 0) + (tier ? tier->buffer_bytes() : 0);
                   const std::uint64_t unreported =
                       untold.bytes() + keyspace.changes.memory_bytes() + search->uncounted_bytes();
                   return memory_against_limit(*scripting, buffers, unreported) + compaction.lasting_holes();
@@ -383,7 +387,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         if (stores) stores->on_disconnect(session);
         audit.record_disconnect(session);
         replicator.forget(session);
-        if (fanout) fanout->sessions().on_close(session.id);
+        if (fanout) fanout->sessions().on_close(session);
         reserved_connections.on_close(session);
     });
     reserved_connections.set_voter_host_check([this](Bytes host) {

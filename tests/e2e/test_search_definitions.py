@@ -275,3 +275,19 @@ def test_a_node_without_the_definitions_does_not_deny_an_index(start):
     clusters.join([old, new])
     wait_for(lambda: metric(new, "definition_failing_peers") == 1)
     assert call(new, "FT.SYNDUMP i").startswith("TRYAGAIN")
+
+
+def test_the_parts_of_a_deep_page_evict_nothing_and_respect_output_limits(nodes):
+    change(nodes[0], CREATE)
+    with clusters.Router(nodes) as router:
+        router.many(["HSET", f"doc:{i}", "t", "car", "body", "x" * 100_000] for i in range(90))
+    wait_for(lambda: call(nodes[2], "DBSIZE") == call(nodes[0], "DBSIZE"))
+    limit = int(nodes[1].info("memory")["used_memory"]) + 1_500_000
+    change(nodes[1], f"CONFIG SET maxmemory-policy allkeys-lru maxmemory {limit}")
+    total = call(nodes[0], "FT.SEARCH i * LIMIT 80 1")[0]
+    change(nodes[1], "CONFIG SET maxmemory-policy noeviction maxmemory 0")
+    assert total == key_count(nodes[:2]) == 90
+    assert run(nodes[1], "CONFIG", "SET", "client-output-buffer-limit", "normal 1mb 0 0") == "OK"
+    reply = call(nodes[0], "FT.SEARCH i * LIMIT 80 1")
+    assert run(nodes[1], "CONFIG", "SET", "client-output-buffer-limit", "normal 0 0 0") == "OK"
+    assert "larger than 1048576 bytes" in str(reply)

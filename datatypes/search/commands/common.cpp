@@ -47,11 +47,20 @@ Steps run_in_slices(Execution execution, QueryAttempt attempt, SlicedOutput& out
     if (!execution.status()) out.reply.error(execution.status().error());
 }
 
-Steps attempt_on_shard(Execution& execution, ShardRequest& request, const QueryAttempt& attempt, Reply& reply) {
+Steps attempt_on_shard(Execution& execution, ShardRequest& request, const QueryAttempt& attempt,
+                       const RequestBudget& budget, Reply& reply) {
     const Result<SelectedKeys> keys = request.select_keys();
     if (!keys) co_await execution.fail(keys.error());
     if (*keys != nullptr) KEEL_AWAIT(execution.reader().limit_to(**keys));
-    KEEL_AWAIT(attempt(execution, reply));
+    // Beyond its output limit the link would be closed, and the coordinator would repeat the query.
+    for (Steps steps = attempt(execution, reply); !steps.has_ended();) {
+        const bool has_more = steps.step();
+        if (const Status fits = budget.check_reply(reply.output().memory_bytes()); !fits) {
+            reply.output().clear();
+            co_await execution.fail(fits.error());
+        }
+        if (has_more) co_await kEndOfStep;
+    }
 }
 
 // A shard that truncates its result at the timeout still needs time to send it.
@@ -132,8 +141,9 @@ Status reply_changed(Context& cx) {
 Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
                  QueryAttempt attempt, std::optional<std::shared_ptr<Reader>> reader) {
     if (const auto request = shard_request(cx); request != nullptr && !reader) {
-        attempt = [request, inner = std::move(attempt)](Execution& execution, Reply& reply) {
-            return attempt_on_shard(execution, *request, inner, reply);
+        attempt = [request, inner = std::move(attempt), budget = RequestBudget::at_ceiling(cx)](Execution& execution,
+                                                                                                Reply& reply) {
+            return attempt_on_shard(execution, *request, inner, budget, reply);
         };
     }
     Execution::Limits limits = limits_of(cx, timeout_ms);

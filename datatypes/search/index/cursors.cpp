@@ -14,7 +14,8 @@ constexpr ErrorText kCursorNotFound{"Cursor not found"};
 constexpr ErrorText kCursorIsBusy{"TRYAGAIN Another client is reading this cursor"};
 constexpr ErrorText kTooManyCursors{"Too many cursors allocated for index: the limit is 128"};
 constexpr ErrorText kCursorsTooLarge{
-    "ERR Cursors would hold more than a quarter of 'maxmemory' or 1 GB. Close others, or sort or group fewer rows"};
+    "ERR Cursors would hold more than a quarter of 'maxmemory' or 1 GB. Close others, or sort or group fewer rows. "
+    "In a cluster, a cursor holds all its rows"};
 
 // Random, so that an id from before a restart or a failover is not found. Lua and 32-bit clients can hold it.
 Cursors::Id draw_cursor_id() {
