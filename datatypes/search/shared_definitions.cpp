@@ -15,6 +15,10 @@ namespace keel::search {
 
 namespace {
 
+std::string alias_of(const DefinitionVersion& created, Bytes index) {
+    return fmt::format("{} {} {}", created.counter, created.node, index);
+}
+
 Bytes target_of(const DefinitionRecord& alias) {
     const Bytes body = alias.body;
     return body.substr(body.find(' ', body.find(' ') + 1) + 1);
@@ -73,7 +77,7 @@ DefinitionRecords SharedDefinitions::records_of(std::span<const DefinitionKey> k
 std::string SharedDefinitions::alias_body(int db, Bytes index) const {
     const DefinitionRecord* const record = table_.find({db, DefinitionKind::index, std::string{index}});
     const DefinitionVersion created = record == nullptr ? DefinitionVersion{} : record->created;
-    return fmt::format("{} {} {}", created.counter, created.node, index);
+    return alias_of(created, index);
 }
 
 bool SharedDefinitions::has_target(const DefinitionRecord& alias) const {
@@ -209,6 +213,19 @@ void SharedDefinitions::merge(DefinitionRecords records, Effects& effects) {
     std::erase_if(records, [this](const DefinitionRecord& record) { return !table_.is_newer(record); });
     replay(records);
     propagate_records(records, effects);
+}
+
+const DefinitionRecord* resolve_index(const DefinitionRecords& records, Bytes name) {
+    const auto find = [&records](DefinitionKind kind, Bytes wanted) -> const DefinitionRecord* {
+        for (const DefinitionRecord& record : records) {
+            if (record.key.kind == kind && record.key.name == wanted && !record.is_tombstone()) return &record;
+        }
+        return nullptr;
+    };
+    if (const DefinitionRecord* const index = find(DefinitionKind::index, name)) return index;
+    const DefinitionRecord* const alias = find(DefinitionKind::alias, name);
+    const DefinitionRecord* const target = alias == nullptr ? nullptr : find(DefinitionKind::index, target_of(*alias));
+    return target != nullptr && alias->body == alias_of(target->created, target->key.name) ? target : nullptr;
 }
 
 void propagate_records(const DefinitionRecords& records, Effects& effects) {

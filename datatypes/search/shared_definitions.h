@@ -93,6 +93,8 @@ class SharedDefinitions final : private KeyObserver {
     bool is_observing_ = false;
 };
 
+// The index that has this name or alias according to the records of one database. Null if there is none.
+[[nodiscard]] const DefinitionRecord* resolve_index(const DefinitionRecords& records, Bytes name);
 // To replicas and the AOF, as FT._MERGE.
 void propagate_records(const DefinitionRecords& records, Effects& effects);
 

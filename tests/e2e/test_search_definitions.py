@@ -291,3 +291,15 @@ def test_the_parts_of_a_deep_page_evict_nothing_and_respect_output_limits(nodes)
     reply = call(nodes[0], "FT.SEARCH i * LIMIT 80 1")
     assert run(nodes[1], "CONFIG", "SET", "client-output-buffer-limit", "normal 0 0 0") == "OK"
     assert "larger than 1048576 bytes" in str(reply)
+
+
+def test_dd_deletes_the_documents_of_the_dropped_index_while_its_alias_moves(nodes):
+    with clusters.Router(nodes) as router, nodes[0].client() as dropper, nodes[1].client() as mover:
+        for _ in range(10):
+            change(nodes[0], "CLUSTER FANOUT FLUSHALL", "FT.CREATE a PREFIX 1 a SCHEMA t TEXT",
+                   "FT.CREATE b PREFIX 1 b SCHEMA t TEXT", "FT.ALIASADD current a")
+            router.many(["HSET", f"{name}{i}", "t", "car"] for name in "ab" for i in range(8))
+            mover.send("FT.ALIASUPDATE", "current", "b")
+            assert dropper("FT.DROPINDEX", "current", "DD") == mover.read() == "OK"
+            [kept] = names(nodes[0])
+            assert sorted(call(nodes[0], "CLUSTER FANOUT KEYS *")) == [f"{kept}{i}".encode() for i in range(8)]

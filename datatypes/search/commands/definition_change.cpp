@@ -112,11 +112,24 @@ class ShardChange {
         return {};
     }
 
+    // Meanwhile, the alias may have moved, or another index may have taken the name.
+    Status on_prepared_index(const DefinitionRecords& records, const DefinitionChange::Action& action) {
+        std::vector<Bytes> words{cx_.args.words().begin(), cx_.args.words().end()};
+        const DefinitionRecord* const prepared = resolve_index(records, words[1]);
+        const DefinitionRecord* const current = prepared == nullptr ? nullptr : shared_.table().find(prepared->key);
+        if (current == nullptr || current->is_tombstone() || current->created != prepared->created)
+            return kUnknownIndex;
+        words[1] = prepared->key.name;
+        Context resolved = cx_;
+        resolved.args = Args{words, 1};
+        return action(resolved);
+    }
+
     // After a merge, an error is written and not returned, because the command has changed something.
     Status erase(const DefinitionRecords& records) {
         if (!change_.erase) return errors::kSyntax;
         shared_.merge(records, cx_.effects);
-        if (const Status erased = change_.erase(cx_))
+        if (const Status erased = on_prepared_index(records, change_.erase))
             cx_.reply().ok();
         else
             cx_.reply().error(erased.error());
@@ -126,7 +139,12 @@ class ShardChange {
     Status decide(const DefinitionRecords& records) {
         shared_.merge(records, cx_.effects);
         cx_.reply().array(2);
-        if (const Status applied = apply(); !applied) cx_.reply().error(applied.error());
+        const auto drop = [this](Context& resolved) {
+            keys_.push_back({cx_.db().index(), DefinitionKind::index, std::string{resolved.args.peek()}});
+            return ShardChange{resolved, change_, shared_}.apply();
+        };
+        if (const Status applied = change_.erase ? on_prepared_index(records, drop) : apply(); !applied)
+            cx_.reply().error(applied.error());
         cx_.reply().bulk(encode_records(shared_.records_of(keys_)));
         return {};
     }

@@ -10,7 +10,8 @@
 //
 // Invariants:
 //   1. Nothing changes unless all primaries have accepted the command.
-//   2. An index is dropped only after its documents were deleted, so a failed DD can be repeated.
+//   2. An index is dropped only after its documents were deleted, so a failed DD can be repeated. Both steps concern the index
+//      that the name meant in `prepare`.
 //   3. The handler's reply, also "Index already exists", is sent only when all primaries have the state that it describes.
 #pragma once
 
