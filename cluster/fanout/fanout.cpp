@@ -113,8 +113,10 @@ void Fanout::record_outcome(Call call, const Coverage& coverage, Bytes error) {
 // ---- Reads
 
 void Fanout::send_pending(std::int64_t now) {
-    if (!node_.is_up() && !settings_.allow_reads_when_down) return abort(errors::kClusterDown);
     SlotSet rest = std::exchange(pending_, {});
+    // A query that has waited for a failed primary also waits for the election.
+    if (!node_.is_up() && !settings_.allow_reads_when_down)
+        return retries_ == 0 ? abort(errors::kClusterDown) : retry_later(rest, "the cluster is down", now);
     for (const auto& [id, node] : node_.nodes().all()) {
         const Assignment assignment{node->slots.within(rest)};
         if (assignment.slots.empty()) continue;

@@ -10,6 +10,7 @@
 #include "protocol/base/number.h"
 #include "server/fanout/fanout_service.h"
 #include "server/session/session.h"
+#include "server/storage/command_stream.h"
 
 namespace keel {
 
@@ -47,16 +48,19 @@ Requester requester_of(const Context& cx, FanoutLimit limit) {
 
 class ClientQuery final : public Coordinator {
   public:
-    ClientQuery(FanoutService& service, const Context& cx, FanoutLimit limit, SlicedOutput& out)
+    ClientQuery(FanoutService& service, const CommandStream& stream, const Context& cx, FanoutLimit limit,
+                SlicedOutput& out)
         : service_(service),
+          stream_(stream),
           out_(out),
           requester_(requester_of(cx, limit)),
           words_(cx.args.words().begin(), cx.args.words().end()),
-          session_id_(session_of(cx).id) {}
+          session_(session_of(cx)),
+          writes_(cx.command->is(Flag::write)) {}
 
     Steps ask(FanoutRequest request, ShardReplies& replies) override {
         if (request.words.empty()) request.words = words_;
-        const std::shared_ptr<Round> round = service_.start(requester_, std::move(request), session_id_);
+        const std::shared_ptr<Round> round = service_.start(requester_, std::move(request), session_.id);
         const std::size_t earlier_bytes = out_.received_bytes;
         while (true) {
             out_.received_bytes = earlier_bytes + round->reply_bytes();
@@ -64,6 +68,7 @@ class ClientQuery final : public Coordinator {
             out_.is_waiting = out_.is_sleeping = true;
             co_await kEndOfStep;
         }
+        if (writes_) session_.written_to = stream_.position();  // for WAIT: the write was that of a link
         Result<ShardReplies> result = round->result();
         if (!result) co_await fail(result.error());
         replies = std::move(*result);
@@ -90,22 +95,25 @@ class ClientQuery final : public Coordinator {
     }
 
     FanoutService& service_;
+    const CommandStream& stream_;
     SlicedOutput& out_;
     const Requester requester_;
     const std::vector<std::string> words_;
-    const std::uint64_t session_id_;
+    Session& session_;
+    const bool writes_;
     Status status_;
 };
 
 }  // namespace
 
-Status run_client_query(FanoutService& service, Context& cx, FanoutLimit limit, Shards::Body body) {
+Status run_client_query(FanoutService& service, const CommandStream& stream, Context& cx, FanoutLimit limit,
+                        Shards::Body body) {
     if (!may_slice(cx) || service.request_of(cx) != nullptr) {
         return Error{fmt::format("ERR '{}' needs all shards of the cluster, so it cannot run inside MULTI or a script",
                                  cx.command->name())};
     }
     return cx.slicer->interleave(cx, [&](SlicedOutput& out) {
-        auto query = std::make_unique<ClientQuery>(service, cx, limit, out);
+        auto query = std::make_unique<ClientQuery>(service, stream, cx, limit, out);
         session_of(cx).holds_reply = false;  // each shard holds its own reply
         return ClientQuery::run(std::move(query), std::move(body));
     });

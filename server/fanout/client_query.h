@@ -8,8 +8,10 @@
 
 namespace keel {
 
+class CommandStream;
 class FanoutService;
 
-Status run_client_query(FanoutService& service, Context& cx, FanoutLimit limit, Shards::Body body);
+Status run_client_query(FanoutService& service, const CommandStream& stream, Context& cx, FanoutLimit limit,
+                        Shards::Body body);
 
 }  // namespace keel

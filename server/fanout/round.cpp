@@ -55,7 +55,7 @@ void Round::send(CallId id, const cluster::Node& to, const cluster::Assignment& 
     call->command = command_;
     call->on_progress = [this, id] { on_progress(id); };
     sent_[id] = {call};
-    links_.send(to, call);
+    links_.send(to, is_read(), call);
 }
 
 void Round::discard(CallId id) {

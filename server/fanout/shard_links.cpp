@@ -41,8 +41,7 @@ std::string handshake_failure(Bytes error) {
 // The protocol of one connection.
 class ShardLinks::Link {
   public:
-    Link(std::string node_id, std::unique_ptr<OutgoingLink> socket)
-        : node(std::move(node_id)), socket_(std::move(socket)) {}
+    Link(PoolKey key, std::unique_ptr<OutgoingLink> socket) : pool(std::move(key)), socket_(std::move(socket)) {}
 
     void send_handshake(const Replication& settings) {
         std::string request;
@@ -51,7 +50,7 @@ class ShardLinks::Link {
             const Bytes user = settings.primary_user.empty() ? Bytes{"default"} : Bytes{settings.primary_user};
             append_request(request, {"AUTH", user, settings.primary_auth});
         }
-        append_request(request, {"SHARDLINK", "OPEN", kShardLinkVersion, node});
+        append_request(request, {"SHARDLINK", "OPEN", kShardLinkVersion, pool.first});
         socket_->send(std::move(request));
     }
 
@@ -92,7 +91,7 @@ class ShardLinks::Link {
             ::setsockopt(socket_->descriptor(), SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
     }
 
-    const std::string node;
+    const PoolKey pool;
     std::shared_ptr<ShardCall> call;
     std::int64_t idle_since_us = 0;
     bool is_abandoned = false;  // cron() has seen that its call is cancelled
@@ -147,8 +146,9 @@ ShardLinks::ShardLinks(const FanoutDependencies& deps, ShardSessions& sessions) 
 
 ShardLinks::~ShardLinks() = default;
 
-void ShardLinks::send(const cluster::Node& to, std::shared_ptr<ShardCall> call) {
-    Pool& pool = pools_[to.id];
+void ShardLinks::send(const cluster::Node& to, bool is_read, std::shared_ptr<ShardCall> call) {
+    const PoolKey key{to.id, is_read};
+    Pool& pool = pools_[key];
     const std::uint16_t port = deps_.dialer.uses_tls(shard_link_purpose(deps_.dialer)) ? to.at.tls_port : to.at.port;
     if (pool.host != to.target() || pool.port != port) {
         while (!pool.idle.empty()) close(pool.idle.back());
@@ -156,18 +156,18 @@ void ShardLinks::send(const cluster::Node& to, std::shared_ptr<ShardCall> call) 
         pool.port = port;
     }
     pool.queued.push_back(std::move(call));
-    start_queued(to.id);
+    start_queued(key);
 }
 
-void ShardLinks::start_queued(const std::string& node) {
-    Pool& pool = pools_.at(node);
+void ShardLinks::start_queued(const PoolKey& key) {
+    Pool& pool = pools_.at(key);
     while (!pool.queued.empty() && (!pool.idle.empty() || pool.links < kMaxLinks)) {
         std::shared_ptr<ShardCall> call = std::move(pool.queued.front());
         pool.queued.pop_front();
         if (!call->on_progress) continue;
         while (!pool.idle.empty() && !links_.at(pool.idle.back())->is_usable()) close(pool.idle.back());
         if (pool.idle.empty()) {
-            open(node, pool).start(std::move(call));
+            open(key, pool).start(std::move(call));
         } else {
             links_.at(pool.idle.back())->start(std::move(call));
             pool.idle.pop_back();
@@ -175,7 +175,7 @@ void ShardLinks::start_queued(const std::string& node) {
     }
 }
 
-ShardLinks::Link& ShardLinks::open(const std::string& node, Pool& pool) {
+ShardLinks::Link& ShardLinks::open(const PoolKey& key, Pool& pool) {
     // Where the system allows it, links take no descriptors from clients, voters, the metrics port and the AOF.
     constexpr std::uint32_t kOtherFiles = 1024;
     static_cast<void>(reserve_files(deps_.settings.clients.max_clients + links_.size(), kOtherFiles));
@@ -184,18 +184,18 @@ ShardLinks::Link& ShardLinks::open(const std::string& node, Pool& pool) {
         if (ready_.empty() || ready_.back() != id) ready_.push_back(id);
     };
     const auto accept = [this](int socket) { sessions_.open_local(deps_.adopt_client(socket)); };
-    const bool is_local = node == deps_.cluster->rules().nodes().self().id;
+    const bool is_local = key.first == deps_.cluster->rules().nodes().self().id;
     auto socket = is_local ? deps_.dialer.connect_to_self(accept, on_event)
                            : deps_.dialer.connect({pool.host, integer_text(pool.port)},
                                                   shard_link_purpose(deps_.dialer), on_event);
     ++pool.links;
-    Link& link = *(links_[id] = std::make_unique<Link>(node, std::move(socket)));
+    Link& link = *(links_[id] = std::make_unique<Link>(key, std::move(socket)));
     if (!is_local) link.send_handshake(deps_.settings.replication);
     return link;
 }
 
 void ShardLinks::close(LinkId id) {
-    Pool& pool = pools_.at(links_.at(id)->node);
+    Pool& pool = pools_.at(links_.at(id)->pool);
     --pool.links;
     std::erase(pool.idle, id);
     links_.erase(id);
@@ -216,13 +216,13 @@ void ShardLinks::receive(LinkId id) {
     const std::shared_ptr<ShardCall> call = link.call;
     if (const Status status = link.receive(); !status) {
         if (call != nullptr && !std::exchange(call->has_ended, true)) call->failure = status.error().text();
-        const std::string node = link.node;
+        const PoolKey key = link.pool;
         close(id);
-        start_queued(node);
+        start_queued(key);
     } else if (call != nullptr && call->has_ended) {
         link.call = nullptr;
         link.idle_since_us = deps_.clock.steady_us();
-        const auto pool = pools_.find(link.node);
+        const auto pool = pools_.find(link.pool);
         pool->second.idle.push_back(id);
         start_queued(pool->first);
     }
@@ -244,9 +244,9 @@ void ShardLinks::cron() {
         if (links_.at(id)->call != nullptr) links_.at(id)->reset_on_close();
         close(id);
     }
-    for (auto& [node, pool] : pools_) {
+    for (auto& [key, pool] : pools_) {
         std::erase_if(pool.queued, [](const auto& call) { return !call->on_progress; });
-        start_queued(node);
+        start_queued(key);
     }
     std::erase_if(pools_, [](const auto& entry) { return entry.second.links == 0; });
 }

@@ -7,7 +7,8 @@
 //
 // Invariants:
 //   1. No command is sent before OPEN has succeeded. Until then it would run as `masteruser`.
-//   2. A link carries one call at a time. A node has at most kMaxLinks, and further calls wait for one.
+//   2. A link carries one call at a time. A pool has at most kMaxLinks, and further calls wait for one. Reads have their own
+//      pool for each node, so that paused writes do not delay them.
 //   3. A call is sent at most once, and its owner is notified only by work().
 #pragma once
 
@@ -46,7 +47,7 @@ class ShardLinks {
     ShardLinks(const FanoutDependencies& deps, ShardSessions& sessions);
     ~ShardLinks();
 
-    void send(const cluster::Node& to, std::shared_ptr<ShardCall> call);
+    void send(const cluster::Node& to, bool is_read, std::shared_ptr<ShardCall> call);
     [[nodiscard]] bool has_work() const { return !ready_.empty(); }
     void work();
     // Closes idle links, and those of cancelled calls.
@@ -55,6 +56,7 @@ class ShardLinks {
 
   private:
     using LinkId = std::uint64_t;
+    using PoolKey = std::pair<std::string, bool>;  // the id of the node; whether it is for reads
     class Link;
     struct Pool {
         std::string host;
@@ -64,14 +66,14 @@ class ShardLinks {
         std::deque<std::shared_ptr<ShardCall>> queued;
     };
 
-    void start_queued(const std::string& node);
-    Link& open(const std::string& node, Pool& pool);
+    void start_queued(const PoolKey& key);
+    Link& open(const PoolKey& key, Pool& pool);
     void close(LinkId id);
     void receive(LinkId id);
 
     const FanoutDependencies& deps_;
     ShardSessions& sessions_;
-    std::map<std::string, Pool> pools_;  // by node id
+    std::map<PoolKey, Pool> pools_;
     std::map<LinkId, std::unique_ptr<Link>> links_;
     std::deque<LinkId> ready_;
     LinkId last_id_ = 0;

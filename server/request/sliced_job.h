@@ -117,12 +117,9 @@ class SlicedReplies::Job final : public ValuePin {
         written_bytes_ = 1;
     }
     [[nodiscard]] bool has_written() const { return written_bytes_ != 0; }
-    // An error could not follow the first byte of a bulk string. The reply of a sleeping command is often no array, so its type
-    // is guessed only after a long wait.
+    // An error could not follow the first byte of a bulk string. Of the commands that sleep, only queries reply with an array.
     [[nodiscard]] bool may_write_first_byte() const {
-        constexpr std::uint64_t kLongWaitNs = 2'000'000'000;
-        if (first_sleep_ticks != 0 && CycleClock::ns(CycleClock::ticks() - first_sleep_ticks) < kLongWaitNs)
-            return false;
+        if (has_slept && reply_.protocol() == 2 && !request.command->is(Flag::readonly)) return false;
         return !has_written() && !must_restart && !reply_.muted() && kind_ != ReplyKind::bulk;
     }
     void write_reply(Reply& out) {
@@ -145,7 +142,7 @@ class SlicedReplies::Job final : public ValuePin {
     Call request;
     std::uint64_t ticks = 0;       // of all its steps
     std::uint64_t counted_ns = 0;  // the part that the event loop's statistics already have
-    std::uint64_t first_sleep_ticks = 0;
+    bool has_slept = false;
     bool has_waiting_writer = false;
     bool is_on_voter = false;
     int restarts = 0;

@@ -243,7 +243,7 @@ void SlicedReplies::continue_detached() {
 
 void SlicedReplies::enqueue_interleaved(std::unique_ptr<Job> job) {
     if (const std::uint64_t id = job->session.id; job->is_sleeping()) {
-        if (job->first_sleep_ticks == 0) job->first_sleep_ticks = CycleClock::ticks();
+        job->has_slept = true;
         sleeping_.emplace(id, std::move(job));
         return;
     }

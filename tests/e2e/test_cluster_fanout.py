@@ -215,7 +215,7 @@ def test_a_frozen_shard_delays_only_the_queries_that_need_it(nodes):
     def waiting():
         return int(nodes[0].info("cluster")["cluster_fanout_waiting"])
 
-    clients = [nodes[0].client() for _ in range(40)]  # more than there are links
+    clients = [nodes[0].client(resp=3) for _ in range(40)]  # more than there are links
     with stopped(nodes[2]):
         for c in clients:
             c.send("CLUSTER", "FANOUT", "DBSIZE")

@@ -4,6 +4,7 @@ import concurrent.futures
 import itertools
 import os
 import shutil
+import socket
 
 import pytest
 
@@ -14,7 +15,7 @@ import group
 import indexes
 import slot_migrations
 from clusters import id_of, order
-from keel import plain_only, wait_for
+from keel import plain_only, stopped, wait_for
 from resp import Error
 from slot_migrations import SLOT, TAG, run
 
@@ -303,3 +304,28 @@ def test_dd_deletes_the_documents_of_the_dropped_index_while_its_alias_moves(nod
             assert dropper("FT.DROPINDEX", "current", "DD") == mover.read() == "OK"
             [kept] = names(nodes[0])
             assert sorted(call(nodes[0], "CLUSTER FANOUT KEYS *")) == [f"{kept}{i}".encode() for i in range(8)]
+
+
+def test_wait_covers_a_change(nodes):
+    with nodes[0].client() as c:
+        with stopped(nodes[2]):
+            assert c(*CREATE.split()) == "OK"
+            assert c("WAIT", 1, 50) == 0
+        assert c("WAIT", 1, 0) == 1
+
+
+@plain_only
+def test_paused_changes_delay_no_query_and_keep_their_reply(nodes):
+    change(nodes[0], CREATE)
+    change(nodes[1], "CLIENT PAUSE 60000 WRITE")
+    clients = [nodes[0].client() for _ in range(40)]
+    for c in clients:
+        c.send(*CREATE.split())
+        c.socket.shutdown(socket.SHUT_WR)
+    wait_for(lambda: int(nodes[0].info("cluster")["cluster_fanout_waiting"]) >= 40)
+    reply = call(nodes[0], "FT.SEARCH i * TIMEOUT 20000")
+    change(nodes[1], "CLIENT UNPAUSE")
+    assert reply == [0]
+    for c in clients:
+        with c:
+            assert c.read() == EXISTS
