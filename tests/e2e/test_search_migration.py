@@ -193,3 +193,20 @@ def test_ft_config_uses_the_settings_and_the_permissions_of_config(start):
                     assert ("NOPERM" not in app("FT.CONFIG", *request)) == (request[0] in allowed)
     with start({"rename-command": "CONFIG hidden"}).client() as c:
         assert "NOPERM" in c("FT.CONFIG", "SET", "TIMEOUT", 5)
+
+
+def test_clients_can_move_the_aliases_of_an_unsupported_definition(start):
+    stream = ["_FT._CREATEIFNX kept SCHEMA t TEXT PHONETIC dm:en", "_FT._ALIASADDIFNX a kept", "_FT._ALIASADDIFNX b kept",
+              "_FT._CREATEIFNX new SCHEMA t TEXT", "_FT._ALTERIFNX new SCHEMA ADD t TEXT u TAG"]
+    server = load_aof(start, snapshot(), [command.split() for command in stream])
+    assert int(server.info("search")["search_skipped_commands"]) == 1
+    with server.client() as c, server.client() as restricted:
+        run(c, "ACL SETUSER app on nopass +@all ~x:*")
+        run(restricted, "AUTH app any")
+        assert restricted(*"FT.CREATE kept PREFIX 1 x: SCHEMA t TEXT".split()).code == "NOPERM"
+        assert restricted("FT.ALIASDEL", "b").code == "NOPERM"
+        assert "PHONETIC" in str(c("FT.SEARCH", "a", "*"))
+        assert c("FT.ALIASUPDATE", "a", "new") == c("FT.ALIASDEL", "b") == "OK"
+        digest = c("DEBUG", "DIGEST")
+        run(c, "DEBUG LOADAOF")
+        assert c("DEBUG", "DIGEST") == digest

@@ -73,7 +73,7 @@ class HybridParser {
     Status accept_alias(Args& args, std::string& alias) {
         if (!args.accept("YIELD_SCORE_AS")) return {};
         KEEL_TRY(const Bytes name, syntax::read_text(args));
-        if (name.empty() || !alias.empty() || definition_.find_field(name) ||
+        if (name.empty() || name == "__key" || !alias.empty() || definition_.find_field(name) ||
             std::ranges::count(hybrid_->aliases, name) != 0)
             return bad_arguments("YIELD_SCORE_AS", "a score needs one name that no field or other score has");
         alias = name;

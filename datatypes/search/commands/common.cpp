@@ -6,6 +6,7 @@
 #include "datatypes/command/slicer.h"
 #include "datatypes/search/commands/commands.h"
 #include "datatypes/search/commands/definition_change.h"
+#include "datatypes/search/migration/kept_definitions.h"
 #include "datatypes/search/shared_definitions.h"
 
 namespace keel::search {
@@ -101,7 +102,7 @@ Status require_access(const Context& cx, const Definition& definition, Use use) 
 }
 
 Result<std::shared_ptr<Index>> next_index(Context& cx) {
-    KEEL_TRY(const Catalog* const catalog, catalog_of(cx));
+    KEEL_TRY(Catalog* const catalog, catalog_of(cx));
     const auto name = cx.args.next<Bytes>();
     if (const auto request = shard_request(cx);
         request != nullptr && request->payload().starts_with(QueryPayload::kPrefix))
@@ -110,7 +111,8 @@ Result<std::shared_ptr<Index>> next_index(Context& cx) {
     if (index == nullptr) {
         if (cx.shards != nullptr && !cx.command->is(Flag::write) && catalog->shared->awaits_definitions())
             return Error{"TRYAGAIN This node has not yet received the search indexes of the cluster"};
-        const UnsupportedIndexes::Kept* const kept = catalog->unsupported().find(cx.db(), name);
+        const UnsupportedIndexes::Kept* const kept =
+            catalog->unsupported().find(cx.db(), KeptDefinitions{*catalog, cx.db()}.resolve(name));
         return kept == nullptr ? Error{kUnknownIndex} : Error{"ERR The saved index cannot be used: " + kept->reason};
     }
     KEEL_TRY(require_access(cx, index->definition()));

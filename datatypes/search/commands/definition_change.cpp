@@ -5,6 +5,7 @@
 
 #include "datatypes/command/fanout.h"
 #include "datatypes/search/commands/common.h"
+#include "datatypes/search/migration/kept_definitions.h"
 #include "datatypes/search/shared_definitions.h"
 
 namespace keel::search {
@@ -76,7 +77,10 @@ class ShardChange {
         for (const Bytes name : cx.args.words().subspan(1, change.names)) {
             const auto add = [&](DefinitionKind kind) { keys_.push_back({cx.db().index(), kind, std::string{name}}); };
             add(change.is_dictionary ? DefinitionKind::dictionary : DefinitionKind::index);
-            if (!change.is_dictionary) add(DefinitionKind::alias);
+            if (change.is_dictionary) continue;
+            add(DefinitionKind::alias);
+            if (const Bytes kept = KeptDefinitions{*cx.keyspace.search, cx.db()}.resolve(name); kept != name)
+                keys_.push_back({cx.db().index(), DefinitionKind::index, std::string{kept}});
         }
         shared.adopt_unversioned();
     }

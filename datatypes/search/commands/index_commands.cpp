@@ -5,6 +5,7 @@
 // A writable replica can have definitions of its own. Those of its primary replace them.
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/commands/definition_change.h"
+#include "datatypes/search/migration/kept_definitions.h"
 #include "datatypes/search/replies/info_reply.h"
 #include "datatypes/search/saved_indexes.h"
 
@@ -45,8 +46,16 @@ Status require_drop_access(const Context& cx, const Definition& definition) {
     return require_access(drop, definition, Use::change) ? Status{} : kMayNotDrop;
 }
 
+// The prefixes of an unsupported index are unknown, so the user needs all keys.
+Status require_access_if_kept(const Context& cx, Catalog& catalog, Bytes name) {
+    const bool is_kept =
+        catalog.unsupported().find(cx.db(), KeptDefinitions{catalog, cx.db()}.resolve(name)) != nullptr;
+    return is_kept ? cx.key_access().require_prefix("", Use::read) : Status{};
+}
+
 Status create_locally(Context& cx, DefinitionRequest request) {
     KEEL_TRY(Catalog* const catalog, catalog_of(cx));
+    KEEL_TRY(require_access_if_kept(cx, *catalog, request.definition.name));
     if (request.definition.idle_seconds != 0) {
         if (request.skips_scan) return kTemporarySkipsScan;
         KEEL_TRY(require_drop_access(cx, request.definition));
@@ -103,6 +112,8 @@ Status point_alias(Context& cx, bool replaces) {
         if (!replaces) return kAliasExists;
         KEEL_TRY(require_access(cx, old->definition()));
     }
+    KEEL_TRY(require_access_if_kept(cx, *catalog, alias));
+    KeptDefinitions{*catalog, cx.db()}.remove_alias(alias);
     catalog->set_alias(cx.db(), alias, std::move(index));
     return reply_changed(cx);
 }
@@ -113,7 +124,10 @@ Status ft_aliasupdate(Context& cx) { return point_alias(cx, true); }
 Status ft_aliasdel(Context& cx) {
     KEEL_TRY(Catalog* const catalog, catalog_of(cx));
     const Bytes alias = cx.args.peek();
-    if (!catalog->aliases(cx.db()).contains(alias)) return kUnknownAlias;
+    if (!catalog->aliases(cx.db()).contains(alias)) {
+        KEEL_TRY(require_access_if_kept(cx, *catalog, alias));
+        return KeptDefinitions{*catalog, cx.db()}.remove_alias(alias) ? reply_changed(cx) : Status{kUnknownAlias};
+    }
     KEEL_TRY(next_index(cx));
     catalog->set_alias(cx.db(), alias, nullptr);
     return reply_changed(cx);

@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "datatypes/search/index/catalog.h"
+#include "datatypes/search/migration/kept_definitions.h"
 #include "datatypes/search/migration/module_data.h"
 #include "datatypes/search/parsing/option_values.h"
 #include "datatypes/search/shared_definitions.h"
@@ -33,6 +34,14 @@ bool remove_temporary(std::vector<Bytes>& create) {
     return create.size() != kept.size();
 }
 
+bool has_new_field(const Index& index, std::span<const Bytes> schema) {
+    std::vector<Bytes> create{"index", "ON", index.definition().is_json ? "JSON" : "HASH", "SCHEMA"};
+    create.insert(create.end(), schema.begin(), schema.end());
+    const Result<DefinitionRequest> added = parse_create(create);
+    const auto is_new = [&index](const Field& field) { return !index.definition().find_field(field.name); };
+    return !added || std::ranges::any_of(added->definition.fields, is_new);
+}
+
 // One replayed command. Each prepare...() returns whether it still has to run.
 class ReplayedCommand {
   public:
@@ -51,7 +60,7 @@ class ReplayedCommand {
         if (name_ == "ft.synupdate") return prepare_synonyms();
         if (name_ == "ft.aliasadd" || name_ == "ft.aliasupdate") return prepare_alias();
         if (name_ == "ft.aliasdel") {
-            const bool was_kept = remove_kept_alias(arguments_[1]);
+            const bool was_kept = kept_.remove_alias(arguments_[1]);
             return catalog_.aliases(db_).contains(arguments_[1]) || (!was_kept && must_fail());
         }
         if (name_ == "ft.del") arguments_ = {"unlink", arguments_[2]};  // also if the index is unusable
@@ -78,11 +87,13 @@ class ReplayedCommand {
         if (const std::shared_ptr<Index> index = catalog_.find(db_, arguments_[1])) {
             const auto altered = parse_alter(index->definition(), std::span{arguments_}.subspan(2));
             if (altered) return true;
-            if (altered.error().text().starts_with("Duplicate field")) return !is_internal_;
+            if (altered.error().text().starts_with("Duplicate field"))
+                return !is_internal_ ||
+                       (has_new_field(*index, {add + 1, arguments_.end()}) && skip("only some of its fields are new"));
             saved = saved_form(*index);
         }
         Commands commands =
-            saved.empty() ? find_kept(arguments_[1]) : SavedIndex::parse(saved).commands().value_or(Commands{});
+            saved.empty() ? kept_.find(arguments_[1]) : SavedIndex::parse(saved).commands().value_or(Commands{});
         if (commands.empty()) return prepare_without_index();
         commands[0].insert(commands[0].end(), add + 1, arguments_.end());
         replace(commands);
@@ -93,7 +104,7 @@ class ReplayedCommand {
         if (is_internal_) arguments_ = {"FT.DROPINDEX", arguments_[1]};
         if (catalog_.find(db_, arguments_[1]) != nullptr || catalog_.unsupported().find(db_, arguments_[1]) != nullptr)
             return true;
-        const Commands commands = find_kept(arguments_[1]);
+        const Commands commands = kept_.find(arguments_[1]);
         if (commands.empty()) return must_fail();
         catalog_.unsupported().remove(db_, commands[0][1]);
         return false;
@@ -101,25 +112,25 @@ class ReplayedCommand {
 
     bool prepare_synonyms() {
         if (catalog_.find(db_, arguments_[1]) != nullptr) return true;
-        Commands commands = find_kept(arguments_[1]);
+        Commands commands = kept_.find(arguments_[1]);
         if (commands.empty()) return prepare_without_index();
         arguments_[0] = "FT.SYNUPDATE";
         arguments_[1] = commands[0][1];
         if (equal_nocase(arguments_[3], "SKIPINITIALSCAN")) arguments_.erase(arguments_.begin() + 3);
         commands.push_back(arguments_);
-        update_kept(commands);
+        kept_.update(commands);
         return false;
     }
 
     bool prepare_alias() {
         const Bytes alias = arguments_[1];
-        remove_kept_alias(alias);
+        kept_.remove_alias(alias);
         if (catalog_.indexes(db_).contains(arguments_[2])) return true;
         if (catalog_.aliases(db_).contains(alias)) catalog_.set_alias(db_, alias, nullptr);
-        Commands commands = find_kept(arguments_[2]);
+        Commands commands = kept_.find(arguments_[2]);
         if (commands.empty()) return prepare_without_index();
         commands.push_back({"FT.ALIASADD", alias, commands[0][1]});
-        update_kept(commands);
+        kept_.update(commands);
         return false;
     }
 
@@ -131,31 +142,6 @@ class ReplayedCommand {
     bool skip(Bytes reason) {
         report_skipped(keyspace_, name_, reason);
         return false;
-    }
-
-    static bool adds_alias(const std::vector<Bytes>& command, Bytes alias) {
-        return command[0] == "FT.ALIASADD" && command[1] == alias;
-    }
-
-    // By name or alias. Empty if there is no readable one.
-    [[nodiscard]] Commands find_kept(Bytes name) const {
-        for (const auto& [id, kept] : catalog_.unsupported().all()) {
-            if (id.first != &db_ || kept.body.find(name) == std::string::npos) continue;
-            Commands commands =
-                SavedIndex{.version = kept.version, .name = id.second, .body = kept.body}.commands().value_or(
-                    Commands{});
-            if (id.second == name ||
-                std::ranges::any_of(commands, [name](const auto& one) { return adds_alias(one, name); }))
-                return commands;
-        }
-        return {};
-    }
-
-    bool remove_kept_alias(Bytes alias) {
-        Commands commands = find_kept(alias);
-        if (std::erase_if(commands, [alias](const auto& one) { return adds_alias(one, alias); }) == 0) return false;
-        update_kept(commands);
-        return true;
     }
 
     [[nodiscard]] std::string saved_form(const Index& index) const {
@@ -173,16 +159,10 @@ class ReplayedCommand {
         KEEL_CHECK(loaded.has_value());
     }
 
-    void update_kept(const Commands& commands) {
-        const std::string value = SavedIndex::encode(db_.index(), commands[0][1], commands);
-        const SavedIndex saved = SavedIndex::parse(value);
-        UnsupportedIndexes& all = catalog_.unsupported();
-        all.add(db_, saved.name, {saved.version, std::string{saved.body}, all.find(db_, saved.name)->reason});
-    }
-
     Keyspace& keyspace_;
     Catalog& catalog_;
     const Database& db_;
+    KeptDefinitions kept_{catalog_, db_};
     std::vector<Bytes>& arguments_;
     std::string name_;
     bool is_internal_;
