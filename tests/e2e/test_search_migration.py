@@ -106,7 +106,7 @@ STREAM = [line.split() for line in """HSET doc:1 t car n 5; HSET doc:2 t bus
 
 def assert_replayed(server):
     with server.client() as c:
-        assert names(c) == ["i"] and count(c, "auto @n:[5 5]", "b") == 1 and "no such index" in c("FT.SEARCH", "a", "*")
+        assert names(c) == ["i"] and count(c, "auto @n:[5 5]", "b") == 1 and "PHONETIC" in c("FT.SEARCH", "a", "*")
         assert run(c, "DBSIZE", "FT.SUGLEN s", "FT.DICTDUMP words") == [2, 1, [b"y"]]
         assert (metric(c, "unsupported_indexes"), metric(c, "skipped_commands")) == (1, 3)
     assert "_FT.FUTURE" in server.log()
