@@ -10,6 +10,9 @@ namespace keel::cluster {
 
 namespace {
 
+// Slots share the entries of Departures, which keeps it small. A collision only repeats a query.
+constexpr unsigned kDepartureEntries = 509;
+
 std::vector<Referral> migrations_of(const Nodes& nodes, const SlotSet& slots) {
     std::vector<Referral> all;
     for (const auto& [slot, target] : nodes.leaving()) {
@@ -42,8 +45,8 @@ std::vector<Referral> owners_of(const Nodes& nodes, const SlotSet& slots) {
 }  // namespace
 
 void Departures::note(unsigned slot, std::int64_t now_us) {
-    by_slot_.resize(kSlotCount);
-    by_slot_[slot] = now_us;
+    by_slot_.resize(kDepartureEntries);
+    by_slot_[slot % kDepartureEntries] = now_us;
 }
 
 void Departures::observe(const Nodes& nodes, std::int64_t now_us) {
@@ -56,7 +59,8 @@ void Departures::observe(const Nodes& nodes, std::int64_t now_us) {
 
 std::int64_t Departures::last_us(const SlotSet& slots) const {
     std::int64_t last = primary_since_us_;
-    if (!by_slot_.empty()) slots.each([&](unsigned slot) { last = std::max(last, by_slot_[slot]); });
+    if (!by_slot_.empty())
+        slots.each([&](unsigned slot) { last = std::max(last, by_slot_[slot % kDepartureEntries]); });
     return last;
 }
 
