@@ -151,6 +151,8 @@ class Run:
             deployment.settle()
         restart = starts != {node: node.starts for node in deployment.nodes}
         promise = promise_after(deployment.options, step.lossless, deployment.unplanned_failovers != failovers, restart)
+        if self._queries and step.max_promise is Promise.CHECKED:
+            self._queries.allow_rollback()
         self._verify(min(promise, step.max_promise), action.name if deployment.unplanned_failovers == failovers else None)
 
     def _verify(self, promise: Promise, undisturbed_action: str | None = None) -> None:

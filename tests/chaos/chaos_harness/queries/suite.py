@@ -41,6 +41,7 @@ class QuerySuite:
         self._operator = IndexOperator(deployment, seed)
         self.drivers: list[Driver] = [*self._readers, DocumentWriter(deployment, seed, self._documents), self._operator]
         self._sent = self._answered = 0  # as of the last check
+        self._checked: tuple[set[str], set[str]] = set(), set()  # the created and dropped indexes, likewise
 
     def fill(self) -> None:
         deployment = self._deployment
@@ -66,7 +67,13 @@ class QuerySuite:
         if action in FAULTLESS_ACTIONS and answered < MIN_SUCCESS_RATE * sent:
             raise Violation(Check.CLIENTS, f"only {answered} of {sent} queries were answered; {self._readers[0].last_error}")
         require(Check.INDEXES, self._index_problem)
+        self._checked = set(self._operator.created), set(self._operator.dropped)
         check_key_count(self._deployment)
+
+    def allow_rollback(self) -> None:
+        """All nodes have lost what they had not saved. As for keys, only the changes up to the last check must survive."""
+        self._operator.created &= self._checked[0]
+        self._operator.dropped &= self._checked[1]
 
     def check_coverage(self) -> None:
         counts = {query.kind: sum(reader.answered[query.kind] for reader in self._readers) for query in self._queries}
