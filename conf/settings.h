@@ -32,6 +32,7 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/search.h"
+#include "conf/settings/sites.h"
 #include "conf/settings/snapshot.h"
 #include "conf/settings/stores.h"
 #include "conf/settings/tier.h"
@@ -58,6 +59,7 @@ struct Settings {
     Snapshot snapshot;
     Aof aof;
     Replication replication;
+    SiteSettings sites;
     Cluster cluster;
     Scripting scripting;
     CommandLog command_log;

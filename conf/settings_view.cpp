@@ -23,6 +23,7 @@ SettingsView::SettingsView(const Settings& settings)
       snapshot(settings.snapshot),
       aof(settings.aof),
       replication(settings.replication),
+      sites(settings.sites),
       cluster(settings.cluster),
       cluster_enabled(settings.cluster.enabled),
       scripting(settings.scripting),

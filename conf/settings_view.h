@@ -27,6 +27,7 @@ struct Aof;
 struct BackingStoreSettings;
 struct NamespaceList;
 struct Replication;
+struct SiteSettings;
 struct Cluster;
 struct Scripting;
 struct CommandLog;
@@ -57,6 +58,7 @@ struct SettingsView {
     const Snapshot& snapshot;
     const Aof& aof;
     const Replication& replication;
+    const SiteSettings& sites;
     const Cluster& cluster;
     const bool& cluster_enabled;  // for data commands, which need no other field of the area
     const Scripting& scripting;

@@ -72,6 +72,15 @@ class DeadlineIndex {
     void erase(const Item* item, UnixMs deadline);
     void erase(const Item* item) { erase(item, Traits::deadline(item)); }
 
+    // Whether the item was inserted with this expiry time. It is not read.
+    [[nodiscard]] bool contains(const Item* item, UnixMs deadline) const {
+        if (leaves_.empty()) return false;
+        const Position position = position_of(item, deadline);
+        const Leaf leaf = std::prev(leaves_.upper_bound(position))->second;
+        Word* const end = leaf.words() + leaf.count();
+        return std::find(leaf.words(), end, word_of(item, position)) != end;
+    }
+
     // Prefetches what erase(item) will search. The item need not be in the index.
     void prefetch_leaf(const Item* item) const {
         if (leaves_.empty()) return;

@@ -189,7 +189,7 @@ bool Evictor::evict_one() {
     } while (find_candidates());
     // Keys with a deadline may be too few among the others to be met.
     if (volatile_only() && !is_limited) return evict_next_due();
-    return (is_limited || !keyspace_.pinned.empty()) && (evict_next_due() || (search_among_pinned() && evict_one()));
+    return (is_limited || !keyspace_.pinned.empty() || keyspace_.shared.any()) && (evict_next_due() || (search_among_pinned() && evict_one()));
 }
 
 // For the few keys that may be evicted. If there are none, the search is not repeated for each refused write.

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The expiry index of a database. A hidden key (Keyspace::hide_slots) must not expire, so when it reaches the front it is
-// held aside, and the keys behind it can be removed.
+// The expiry index of a database. A hidden key (Keyspace::hide_slots) or a shared one must not expire on its own, so when
+// it reaches the front it is held in a second index, and the keys behind it can be removed.
 #pragma once
 
 #include <memory>
-#include <unordered_set>
 
 #include "datatypes/keyspace/deadlines.h"
 
@@ -24,14 +23,9 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     using Index::prefetch_leaf;
     using Index::verify;
 
-    void erase(const Item* item, UnixMs deadline) {
-        if (held_ == nullptr || held_->erase(const_cast<Item*>(item)) == 0) Index::erase(item, deadline);
-    }
+    void erase(const Item* item, UnixMs deadline) { index_of(item, deadline).erase(item, deadline); }
     void erase(const Item* item) { erase(item, Traits::deadline(item)); }
-    void replace(const Item* old, Item* fresh) {
-        if (held_ == nullptr || held_->erase(const_cast<Item*>(old)) == 0) return Index::replace(old, fresh);
-        held_->insert(fresh);
-    }
+    void replace(const Item* old, Item* fresh) { index_of(old, Traits::deadline(fresh)).replace(old, fresh); }
     void clear() noexcept {
         held_.reset();
         Index::clear();
@@ -41,21 +35,28 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     [[nodiscard]] bool empty() const noexcept { return size() == 0; }  // NOLINT(*-size-empty): this is empty()
 
     // The index must not be empty.
-    [[nodiscard]] Item* any() { return Index::empty() ? *held_->begin() : Index::front(); }
+    [[nodiscard]] Item* any() { return Index::empty() ? held_->front() : Index::front(); }
+    [[nodiscard]] Item* first_held() { return held_ == nullptr ? nullptr : held_->front(); }
 
     void hold(Item* item) {
         Index::erase(item);
-        if (held_ == nullptr) held_ = std::make_unique<std::unordered_set<Item*>>();
+        if (held_ == nullptr) held_ = std::make_unique<Index>();
         held_->insert(item);
     }
     void release_held() {
         if (held_ == nullptr) return;
-        for (Item* const item : *held_) Index::insert(item);
+        held_->each([this](Item* item) { Index::insert(item); });
         held_.reset();
     }
 
   private:
-    std::unique_ptr<std::unordered_set<Item*>> held_;
+    Index& index_of(const Item* item, UnixMs deadline) {
+        if (held_ != nullptr && held_->contains(item, deadline)) [[unlikely]]
+            return *held_;
+        return *this;
+    }
+
+    std::unique_ptr<Index> held_;
 };
 
 }  // namespace keel

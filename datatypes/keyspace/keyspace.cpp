@@ -50,6 +50,11 @@ std::uint64_t estimate_share(const KeyTable& flushed, const Keyspace& keyspace) 
 
 UnixMs member_deadline(const Entry& entry) { return MemberDeadlineTraits::deadline(&entry); }
 
+// A slot migration or the site decides when it is removed.
+bool expires_elsewhere(const Keyspace& keyspace, int db, const Entry& entry) {
+    return keyspace.is_hidden(entry.key()) || keyspace.shared.contains(db, entry.key());
+}
+
 // `space`: null for `default`.
 [[gnu::noinline]] std::uint32_t first_age(Keyspace& keyspace, Namespace* space, std::uint64_t hash, UnixMs deadline) {
     Ages& ages = space != nullptr ? space->ages() : keyspace.ages;
@@ -102,12 +107,14 @@ const Entry* Database::one_with_member_deadline() const {
 
 const Entry* Database::next_due() {
     Entry* entry = deadlines_->front();
-    for (; entry != nullptr && is_hidden(entry->key()); entry = deadlines_->front()) {
+    for (; entry != nullptr && expires_elsewhere(home_, index_, *entry); entry = deadlines_->front()) {
         deadlines_->hold(entry);
         home_.expiry_tree_.invalidate(index_);
     }
     return entry;
 }
+
+const Entry* Database::first_held() { return deadlines_->first_held(); }
 
 const Entry* Database::random(KeyScope scope, Random& random) const {
     constexpr int kTries = 100;
@@ -373,6 +380,15 @@ void Database::expire(const Entry* entry) {
 }
 
 void Database::remove_due_entry(const Key& key, const Entry* entry, UnixMs now) {
+    if (!home_.shared.contains(index_, key.text)) remove_expired(key, entry, now);
+}
+
+// The clock of the site that has removed it first can be ahead.
+void Database::expire_shared(const Key& key, const Entry* entry) {
+    remove_expired(key, entry, std::max(home_.now(), entry->deadline()));
+}
+
+void Database::remove_expired(const Key& key, const Entry* entry, UnixMs now) {
     ++home_.counters.expired;
     home_.expiry_lag.add(now - entry->deadline());
     home_.listener_.on_expired(*this, *entry);
@@ -385,7 +401,7 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
     while (removed < most) {
         Entry* entry = deadlines_->front();
         if (entry == nullptr || !entry->due(now)) break;
-        if (is_hidden(entry->key())) [[unlikely]] {
+        if (expires_elsewhere(home_, index_, *entry)) [[unlikely]] {
             deadlines_->hold(entry);
             home_.expiry_tree_.invalidate(index_);
             ++removed;
@@ -393,7 +409,7 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
         }
         if (hooks_.views() != nullptr && !prepare_feed_for_expiry(*this, entry->key())) break;
         ++home_.counters.expired_actively;
-        remove_due_entry(Key{entry->key()}, entry, now);
+        remove_expired(Key{entry->key()}, entry, now);
         ++removed;
     }
     return removed;
@@ -616,6 +632,7 @@ void Keyspace::swap(int a, int b) {
 void Keyspace::clear(bool lazily) {
     ages.reuse.reset();
     for (const auto& db : databases_) db->clear(lazily);
+    if (shared.any()) shared.state->reset();
 }
 
 void Keyspace::hide_slots(const SlotFilter& slots) {
@@ -626,6 +643,13 @@ void Keyspace::hide_slots(const SlotFilter& slots) {
         db(i).member_deadlines_->release_held();
         expiry_tree_.invalidate(i);
     }
+}
+
+void Keyspace::share_prefixes(std::vector<std::string> prefixes) {
+    if (prefixes == shared.prefixes) return;
+    shared.prefixes = std::move(prefixes);
+    db(0).deadlines_->release_held();
+    expiry_tree_.invalidate(0);
 }
 
 void Keyspace::pause_resize(bool on) {

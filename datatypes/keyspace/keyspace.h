@@ -23,6 +23,7 @@
 #include "datatypes/keyspace/lag_histogram.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "datatypes/keyspace/pinned_keys.h"
+#include "datatypes/keyspace/shared_keys.h"
 
 namespace keel {
 
@@ -101,6 +102,7 @@ class Keyspace {
     // Removes what is due, announcing each key, for at most about `budget_us` by `clock`. Returns true if due keys
     // are left.
     bool remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us);
+    // Also discards the SiteState, which describes the keys.
     void clear(bool lazily);
     // Exchanges two databases: each then goes by the other's number. Ends the life of references to them.
     void swap(int a, int b);
@@ -110,14 +112,15 @@ class Keyspace {
     // Null if there are none.
     [[nodiscard]] const SlotFilter* hidden_slots() const { return hidden_slots_.get(); }
     [[nodiscard]] bool is_hidden(Bytes key) const { return hidden_slots_ != nullptr && (*hidden_slots_)[slot_of(key)]; }
+    void share_prefixes(std::vector<std::string> prefixes);
     // Database::size() without the hidden keys.
     [[nodiscard]] std::size_t visible_size(const Database& db) const;
     [[nodiscard]] bool may_evict(const Database& db, const Entry& entry) const {
-        return !is_hidden(entry.key()) && !pinned.contains(db.index(), entry);
+        return !is_hidden(entry.key()) && may_cool(db, entry);
     }
     // Whether the tier may compress the value or move it to disk, as far as that depends on the key.
     [[nodiscard]] bool may_cool(const Database& db, const Entry& entry) const {
-        return !pinned.contains(db.index(), entry);
+        return !pinned.contains(db.index(), entry) && !shared.contains(db.index(), entry.key());
     }
     // Removes a key because of its expiry time or for lack of memory, without announcing it to the KeyspaceListener.
     void remove(Database& db, const Key& key, const Entry* entry, ChangeCause cause, bool lazily);
@@ -162,6 +165,7 @@ class Keyspace {
     ReadViewState views;
     cold::Store* cold_store = nullptr;  // null while no value can be cold
     PinnedKeys pinned;
+    SharedKeys shared;
     KeyChanges changes;
     search::Catalog* search = nullptr;  // null in programs without search
 

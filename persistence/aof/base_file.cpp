@@ -39,6 +39,15 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
         if (name == rdb::kSlotMigrationField) write({"PING", std::string{rdb::kSlotMigrationPrefix} + record});
         if (search::is_index_field(name)) write_index_field(name, record);
     }
+    const auto write_site_part = [&](Bytes part) {
+        std::vector<Bytes> arguments;
+        make_site_apply(part, arguments);
+        text.clear();
+        append_request(text, arguments);
+        out.write(text);
+        return out.status();
+    };
+    KEEL_TRY(stream.plan().site ? stream.plan().site(write_site_part) : Status{});
     int selected = -1;
     KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {
         if (key.header.db != selected) write({"SELECT", integer_text(selected = key.header.db)});

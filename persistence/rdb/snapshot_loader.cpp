@@ -179,6 +179,10 @@ Status SnapshotLoader::read_aux() {
         options_.witness->on_index_field(name, value);
         return {};
     }
+    if (name == kSiteField) {
+        if (options_.witness != nullptr) return options_.witness->on_site_part(value);
+        return keyspace_.shared.state != nullptr ? keyspace_.shared.state->load(value) : Status{};
+    }
     has_place_ = has_place_ || name == "repl-id";
     if (facts_.size() < kMostFacts || name == kSlotMigrationField) facts_.emplace_back(std::move(name), std::string{value});
     return {};
@@ -291,7 +295,8 @@ Status SnapshotLoader::read_key(RdbTag tag) {
     }
     const bool is_due = deadline_ != kNoDeadline && deadline_ <= keyspace_.now();
     // A feed needs the `expired` event.
-    if (options_.drop_due && !has_place_ && is_due && namespace_with_feed(*db_, key_) == nullptr) {
+    if (options_.drop_due && !has_place_ && is_due && namespace_with_feed(*db_, key_) == nullptr &&
+        !keyspace_.shared.contains(db_index_, key_)) {
         drop(*value);
         ++figures_.expired;
     } else {

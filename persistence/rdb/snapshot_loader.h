@@ -58,6 +58,8 @@ class Witness {
     virtual Status on_key(const StoredKey& key) = 0;
     // An AUX field of a search index (datatypes/search/saved_indexes.h).
     virtual void on_index_field(Bytes /*name*/, Bytes /*value*/) {}
+    // A part of the SiteState (datatypes/keyspace/shared_keys.h).
+    virtual Status on_site_part(Bytes /*part*/) { return {}; }
 };
 
 struct LoadOptions {

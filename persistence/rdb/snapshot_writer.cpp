@@ -27,6 +27,7 @@ class SnapshotWriter {
         for (const auto& [name, value] : plan_.facts) {
             if (!search::is_search_data(name)) write_aux(name, value);
         }
+        KEEL_TRY(write_site_state());
         write_module_data(search::kRedisIndexData);
         for (const std::string& code : plan_.libraries) {
             put(Opcode::function2);
@@ -58,6 +59,14 @@ class SnapshotWriter {
         put(Opcode::aux);
         out_.string(name);
         out_.string(value);
+    }
+
+    Status write_site_state() {
+        if (!plan_.site) return {};
+        return plan_.site([this](Bytes part) {
+            write_aux(kSiteField, part);
+            return out_.status() ? Status{} : Status{out_.status().error()};
+        });
     }
 
     void write_module_data(Bytes type) {

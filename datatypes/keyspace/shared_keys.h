@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The keys that are shared with other sites (docs/internals/active-active.md), for the layers below replication/sites.
+//
+// Invariants:
+//   1. A shared key is neither evicted nor moved to the tier.
+//   2. An expired shared key is hidden, but only the site removes it (Database::first_held). It does so before each write.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <algorithm>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "protocol/base/result.h"
+
+namespace keel {
+
+// The AUX field of a snapshot that holds one part of the SiteState.
+inline constexpr Bytes kSiteField = "keel-site";
+
+// The group and the journal of a site, which belong to the dataset.
+class SiteState {
+  public:
+    using PartSink = absl::FunctionRef<Status(Bytes part)>;
+    // Passes the parts of one moment to the sink. May read files, on any thread or in a forked child.
+    using Saved = std::function<Status(PartSink)>;
+
+    // Empty outside a group.
+    [[nodiscard]] virtual Saved save() const = 0;
+    // Takes the parts in their order.
+    virtual Status load(Bytes part) = 0;
+    // The dataset is about to be replaced.
+    virtual void reset() = 0;
+
+  protected:
+    ~SiteState() = default;
+};
+
+struct SharedKeys {
+    [[nodiscard]] bool any() const { return !prefixes.empty(); }
+    [[nodiscard]] bool contains(int db, Bytes key) const { return any() && db == 0 && has_prefix(key); }
+    [[nodiscard, gnu::noinline]] bool has_prefix(Bytes key) const {
+        return std::ranges::any_of(prefixes, [key](const std::string& prefix) { return key.starts_with(prefix); });
+    }
+
+    std::vector<std::string> prefixes;  // set by Keyspace::share_prefixes()
+    SiteState* state = nullptr;         // null in programs other than the server
+};
+
+// The arguments of the command SITE APPLY for a part. None exceeds the lowest proto-max-bulk-len.
+inline void make_site_apply(Bytes part, std::vector<Bytes>& arguments) {
+    constexpr std::size_t kMaxArgumentBytes = std::size_t{1} << 20;
+    arguments.assign({"SITE", "APPLY"});
+    for (std::size_t at = 0; at < part.size(); at += kMaxArgumentBytes)
+        arguments.push_back(part.substr(at, kMaxArgumentBytes));
+}
+
+}  // namespace keel
