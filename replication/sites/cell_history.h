@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The stamps of the recently changed fields or members of one key, by name and by age.
+//
+// Invariant: a cell has a put or increments, and its increments follow its put.
+#pragma once
+
+#include <absl/container/btree_set.h>
+#include <absl/functional/function_ref.h>
+
+#include <map>
+#include <string>
+#include <utility>
+
+#include "protocol/base/bytes.h"
+#include "replication/sites/increments.h"
+
+namespace keel::sites {
+
+class CellHistory {
+  public:
+    struct Cell {
+        Stamp put;  // or removal. Not set if only increments are left
+        Increments increments;
+
+        [[nodiscard]] Stamp first() const { return put.is_set() ? put : increments.first(); }
+        [[nodiscard]] Stamp last() const { return std::max(put, increments.last()); }
+    };
+    using Cells = std::map<std::string, Cell, std::less<>>;
+    using Visitor = absl::FunctionRef<void(Bytes name, const Cell&)>;
+
+    // Creates the cell if needed, which `modify` must not leave empty.
+    void update(Bytes name, absl::FunctionRef<void(Cell&)> modify);
+    // Drops the changes up to `stamp` from at most `max_cells`, and shows what remains of each. Returns their number.
+    std::size_t drop_through(const Stamp& stamp, std::size_t max_cells, Visitor visit);
+    [[nodiscard]] const Cells& cells() const { return cells_; }
+
+  private:
+    Cells cells_;  // a tree, which grows without a pause
+    absl::btree_set<std::pair<Stamp, Cells::value_type*>> by_first_;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// zstd for frames and spilled chunks, with a checksum. Any thread may call these.
+#pragma once
+
+#include <string>
+
+#include "protocol/base/result.h"
+
+namespace keel::sites {
+
+[[nodiscard]] std::string compress(Bytes bytes);
+// Allocates in proportion to the actual content, not to the size that the input declares.
+[[nodiscard]] Result<std::string> decompress(Bytes compressed);
+
+}  // namespace keel::sites

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "replication/sites/group.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+#include "conf/site_name.h"
+
+namespace keel::sites {
+
+namespace {
+
+bool is_valid_id(SiteId site) { return site != 0 && site != kAnySite; }
+
+Member read_member(WireReader& in) {
+    Member member{in.fixed<SiteId>(),
+                  std::string{in.text()},
+                  in.time(),
+                  in.time(),
+                  in.time(),
+                  in.fixed<std::uint32_t>(),
+                  static_cast<Member::State>(in.byte())};
+    for (std::size_t left = in.count(); left > 0; --left) member.forgotten.push_back(in.fixed<SiteId>());
+    in.require(is_valid_id(member.id) && is_valid_site_name(member.name) && member.state <= Member::State::removed &&
+               member.frontier <= member.last);
+    return member;
+}
+
+}  // namespace
+
+Group::Group(SiteId self, Bytes name, std::vector<std::string> prefixes, Time now)
+    : prefixes_(std::move(prefixes)), members_{{self, std::string{name}, now, now, now}}, newest_(now), stable_(now) {}
+
+Result<Group> Group::decode(Bytes bytes) {
+    WireReader in{bytes};
+    Group group;
+    const auto self = in.fixed<SiteId>();
+    for (std::size_t left = in.count(); left > 0; --left) group.prefixes_.emplace_back(in.text());
+    for (std::size_t left = in.count(); left > 0; --left) {
+        Member member = read_member(in);
+        in.require(group.find(member.id) == nullptr);
+        if (member.id == self) group.self_ = group.members_.size();
+        group.newest_ = std::max(group.newest_, member.last);
+        group.members_.push_back(std::move(member));
+    }
+    if (!in.is_complete() || group.prefixes_.empty() || group.find(self) == nullptr || !group.self().is_active())
+        return Error{"the list of sites is corrupt"};
+    group.stable_ = group.least(&Member::frontier);
+    return group;
+}
+
+void Group::encode(std::string& out, SiteId self) const {
+    WireWriter writer{out};
+    writer.fixed(self);
+    writer.varint(prefixes_.size());
+    for (const std::string& prefix : prefixes_) writer.text(prefix);
+    writer.varint(members_.size());
+    for (const Member& member : members_) {
+        writer.fixed(member.id);
+        writer.text(member.name);
+        for (const Time time : {member.last, member.joined, member.frontier}) writer.fixed(time);
+        writer.fixed(member.hash);
+        writer.byte(static_cast<std::uint8_t>(member.state));
+        writer.varint(member.forgotten.size());
+        for (const SiteId site : member.forgotten) writer.fixed(site);
+    }
+}
+
+const Member* Group::find(SiteId site) const {
+    const auto found = std::ranges::find(members_, site, &Member::id);
+    return found == members_.end() ? nullptr : &*found;
+}
+
+Member& Group::member(SiteId site) { return *std::ranges::find(members_, site, &Member::id); }
+
+const Member* Group::find_active(Bytes name) const {
+    const auto found =
+        std::ranges::find_if(members_, [name](const Member& one) { return one.is_active() && one.name == name; });
+    return found == members_.end() ? nullptr : &*found;
+}
+
+// The frontiers of all sites stop with a silent one, so they show only a site that sends but does not receive.
+const Member& Group::slowest() const {
+    constexpr Time kHeartbeatsTime = 3000 * kTimePerMs;
+    Time Member::*const field = frontier() <= stable_ + kHeartbeatsTime ? &Member::last : &Member::frontier;
+    const Member* slowest = &self();
+    for (const Member& one : members_) {
+        if (one.is_active() && &one != &self() && (slowest == &self() || one.*field < slowest->*field)) slowest = &one;
+    }
+    return *slowest;
+}
+
+VersionVector Group::vector() const {
+    VersionVector vector;
+    for (const Member& one : members_) {
+        if (one.state != Member::State::removed || one.last > stable_) vector.raise(Stamp{one.last, one.id});
+    }
+    return vector;
+}
+
+Time Group::least(Time Member::*field) const {
+    Time time = self().*field;
+    for (const Member& one : members_) {
+        if (one.state != Member::State::removed) time = std::min(time, one.*field);
+    }
+    return time;
+}
+
+bool Group::has(const Stamp& stamp) const {
+    const Member* const author = find(stamp.site);
+    return author != nullptr && stamp.time <= author->last;
+}
+
+Status Group::check(const Record& record) const {
+    const Member* const author = find(record.stamp.site);
+    if (author == nullptr || author->state == Member::State::removed)
+        return Error{"a record is from a site that is not in the group"};
+    if (record.previous_hash != author->hash || record.stamp.time <= author->last) {
+        return Error{
+            fmt::format("site '{0}' has lost writes that it had sent, as after a restore from a backup. Run SITE "
+                        "FORGET {0} at another site, then SITE JOIN with DISCARD at '{0}'",
+                        author->name)};
+    }
+    return has_valid_body(record, *author) ? Status{} : Status{kInvalidRecord};
+}
+
+bool Group::has_valid_body(const Record& record, const Member& author) const {
+    if (record.kind == RecordKind::changes) return record.has_valid_changes();
+    WireReader in{record.body};
+    if (record.kind == RecordKind::heartbeat) {
+        const Time announced = in.time();
+        return in.is_complete() && announced >= author.frontier && announced <= record.stamp.time;
+    }
+    const auto site = in.fixed<SiteId>();
+    if (record.kind == RecordKind::forget) return in.is_complete() && find(site) != nullptr && site != self().id;
+    return is_valid_site_name(in.text()) && in.is_complete() && is_valid_id(site) && find(site) == nullptr;
+}
+
+void Group::apply(const Record& record) {
+    const Time time = record.stamp.time;
+    Member& author = member(record.stamp.site);
+    KEEL_CHECK(time > author.last && record.previous_hash == author.hash);  // invariant 1
+    author.last = time;
+    author.hash = record.hash();
+    newest_ = std::max(newest_, time);
+    WireReader in{record.body};
+    switch (record.kind) {
+        case RecordKind::changes: return;
+        case RecordKind::heartbeat: author.frontier = in.time(); break;
+        case RecordKind::join:  // the new site starts as a copy of the author
+            members_.push_back({.id = in.fixed<SiteId>(),
+                                .name = std::string{in.text()},
+                                .last = time,
+                                .joined = time,
+                                .frontier = author.frontier,
+                                .forgotten = author.forgotten});
+            break;
+        case RecordKind::forget: {
+            Member& target = member(author.forgotten.emplace_back(in.fixed<SiteId>()));
+            target.state = std::max(target.state, Member::State::leaving);
+            remove_forgotten();
+        }
+    }
+    const Time before = std::exchange(stable_, least(&Member::frontier));
+    KEEL_CHECK(stable_ >= before);  // invariant 2
+}
+
+void Group::remove_forgotten() {
+    for (const Member& leaving : members_) {
+        const auto may_receive = [&](const Member& one) { return one.is_active() && !one.has_forgotten(leaving.id); };
+        if (leaving.state == Member::State::leaving && std::ranges::any_of(members_, may_receive)) return;
+    }
+    for (Member& one : members_) {
+        if (one.state == Member::State::leaving) one.state = Member::State::removed;  // invariant 3
+    }
+}
+
+}  // namespace keel::sites

@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "replication/sites/history.h"
+
+#include <utility>
+
+#include "protocol/base/number.h"
+#include "replication/sites/cell_history.h"
+
+namespace keel::sites {
+
+// Its name follows it in the same allocation.
+struct History::Key {
+    static Key* make(Bytes name) {
+        Key* const key = new (::operator new(sizeof(Key) + name.size())) Key;
+        key->name_size = static_cast<std::uint32_t>(name.size());
+        name.copy(reinterpret_cast<char*>(key + 1), name.size());
+        return key;
+    }
+    static void destroy(Key* key) {
+        key->~Key();
+        ::operator delete(key);
+    }
+    [[nodiscard]] Bytes name() const { return {reinterpret_cast<const char*>(this + 1), name_size}; }
+    // If no change since the stable time has set the TTL, the writer had the same one as every site.
+    [[nodiscard]] UnixMs expiry_after(const Change& change) const {
+        return expiry_stamp.is_set() ? expiry_ms : change.expiry_ms;
+    }
+
+    Stamp floor;
+    Stamp last;  // of a change of a cell
+    Stamp expiry_stamp;
+    UnixMs expiry_ms = kNoExpiry;
+    Time touched = 0;                        // by any record
+    std::unique_ptr<Increments> increments;  // of a string
+    std::unique_ptr<CellHistory> members;    // of another type
+    std::uint32_t name_size = 0;
+    CellType type = CellType::string;  // at `last`
+};
+
+namespace {
+
+constexpr std::size_t kAllCells = std::numeric_limits<std::size_t>::max();
+
+void ignore_cell(Bytes /*name*/, const CellHistory::Cell& /*cell*/) {}
+
+// A put or a removal, followed by the increments with later stamps.
+void overwrite_cell(Data& data, const Change& change, const Increments* later, UnixMs expiry_ms) {
+    const CellRef cell{change.key, change.type, change.cell};
+    if (later != nullptr && !later->empty()) {
+        const auto base = change.op == Op::remove ? std::optional<std::int64_t>{0} : parse_integer(change.value);
+        if (base) return data.put(cell, integer_text(wrapping_sum(*base, later->sum())), std::nullopt);
+    }
+    if (change.op == Op::remove) return data.remove(cell);
+    data.put(cell, change.value, expiry_ms);
+}
+
+void reset_to_increments(Data& data, const CellRef& cell, const Increments& increments) {
+    if (increments.empty()) return data.remove(cell);
+    data.put(cell, integer_text(increments.sum()), std::nullopt);
+}
+
+}  // namespace
+
+Bytes History::KeyTraits::key(const Key* item) { return item->name(); }
+
+History::History() = default;
+
+History::~History() {
+    for (const Queued& queued : queue_) Key::destroy(queued.key);
+}
+
+History::Key& History::open(Bytes name) {
+    const std::uint64_t hash = hash_bytes(name);
+    if (Key* const found = keys_.find(name, hash)) return *found;
+    Key* const key = Key::make(name);
+    keys_.insert(key, hash);
+    queue_.push_back({newest_, key});
+    return *key;
+}
+
+History::Outcome History::merge(const Stamp& stamp, const Change& change, Data* data) {
+    newest_ = std::max(newest_, stamp.time);
+    Key& key = open(change.key);
+    key.touched = std::max(key.touched, stamp.time);
+    if (change.op == Op::clear) return clear_through(key, stamp, false, data);
+    if (change.op == Op::expire) return clear_through(key, change.place, true, data);
+
+    // The TTL is a register of its own, which also a change without effect on its cell can set.
+    const bool sets_expiry = change.sets_expiry && stamp >= key.expiry_stamp;
+    Outcome outcome = sets_expiry ? Outcome{.replaced = key.expiry_stamp} : Outcome{.winner = key.expiry_stamp};
+    if (sets_expiry) {
+        key.expiry_stamp = stamp;
+        key.expiry_ms = change.expiry_ms;
+    }
+    if (change.has_cell()) outcome = merge_cell(key, stamp, change, data);
+    if (sets_expiry && data != nullptr) data->set_expiry(change.key, key.expiry_ms);
+    return outcome;
+}
+
+History::Outcome History::merge_cell(Key& key, const Stamp& stamp, const Change& change, Data* data) {
+    if (stamp < key.floor) return {.winner = key.floor};
+    Stamp of_other_type;
+    if (change.type != key.type) {
+        if (stamp < key.last) {
+            clear_through(key, stamp, false, data);
+            return {.winner = key.last};
+        }
+        key.floor = of_other_type = std::max(key.floor, key.last);
+        key.type = change.type;
+        drop_cells(key);
+    }
+    Outcome outcome =
+        key.type == CellType::string ? merge_string(key, stamp, change, data) : merge_member(key, stamp, change, data);
+    outcome.replaced = std::max(outcome.replaced, of_other_type);
+    key.last = std::max(key.last, stamp);
+    return outcome;
+}
+
+History::Outcome History::merge_string(Key& key, const Stamp& stamp, const Change& change, Data* data) {
+    if (change.op == Op::add) {
+        if (!key.increments) key.increments = std::make_unique<Increments>();
+        key.increments->add(stamp, change.delta);
+        if (data != nullptr) data->add({change.key, change.type}, change.delta, key.expiry_after(change));
+        return {};
+    }
+    const Stamp replaced = stamp >= key.last ? std::max(key.floor, key.last) : key.floor;
+    key.floor = stamp;
+    if (key.increments) key.increments->drop_through(stamp);
+    if (data != nullptr) overwrite_cell(*data, change, key.increments.get(), key.expiry_after(change));
+    return {.replaced = replaced};
+}
+
+History::Outcome History::merge_member(Key& key, const Stamp& stamp, const Change& change, Data* data) {
+    if (!key.members) key.members = std::make_unique<CellHistory>();
+    const UnixMs expiry_ms = key.expiry_after(change);
+    Outcome outcome;
+    key.members->update(change.cell, [&](CellHistory::Cell& cell) {
+        if (stamp < cell.put) {
+            outcome.winner = cell.put;
+        } else if (change.op == Op::add) {
+            cell.increments.add(stamp, change.delta);
+            if (data != nullptr) data->add({change.key, change.type, change.cell}, change.delta, expiry_ms);
+        } else {
+            outcome.replaced = stamp >= cell.last() ? cell.last() : cell.put;
+            cell.put = stamp;
+            cell.increments.drop_through(stamp);
+            if (data != nullptr) overwrite_cell(*data, change, &cell.increments, expiry_ms);
+        }
+    });
+    return outcome;
+}
+
+History::Outcome History::clear_through(Key& key, const Stamp& place, bool has_expired, Data* data) {
+    if (place < key.floor) return {.winner = key.floor};
+    const Stamp old_floor = std::exchange(key.floor, place);
+    if (place >= key.last) {
+        drop_cells(key);
+        if (data != nullptr) data->erase(key.name(), has_expired);
+        return {.replaced = key.last >= old_floor ? key.last : Stamp{}};
+    }
+    if (key.members) clear_members(key, old_floor.time > stable_, data);  // invariant 4
+    if (key.increments) {
+        key.increments->drop_through(place);
+        if (data != nullptr) data->put({key.name(), key.type}, integer_text(key.increments->sum()), std::nullopt);
+    }
+    return {};
+}
+
+// Leaves what the changes after the floor would make of an empty key.
+void History::clear_members(Key& key, bool has_all_cells, Data* data) {
+    const auto reset = [&](Bytes name, const CellHistory::Cell& cell) {
+        reset_to_increments(*data, {key.name(), key.type, name}, cell.increments);
+    };
+    key.members->drop_through(key.floor, kAllCells, [&](Bytes name, const CellHistory::Cell& cell) {
+        if (data != nullptr && has_all_cells) reset(name, cell);
+    });
+    if (data == nullptr || has_all_cells) return;
+    const CellHistory::Cells& cells = key.members->cells();
+    data->retain(key.name(), key.type, [&cells](Bytes name) { return cells.contains(name); });
+    for (const auto& [name, cell] : cells) {
+        if (!cell.put.is_set()) reset(name, cell);
+    }
+}
+
+void History::drop_cells(Key& key) {
+    constexpr std::size_t kFewCells = 64;
+    if (key.members && key.members->cells().size() > kFewCells) retired_.push_back(std::move(key.members));
+    key.members.reset();
+    key.increments.reset();
+}
+
+Stamp History::last_place(Bytes name) const {
+    const Key* const key = keys_.find(name, hash_bytes(name));
+    return key == nullptr ? Stamp{} : std::max({key->floor, key->last, key->expiry_stamp});
+}
+
+bool History::is_stable(Bytes name) const {
+    const Key* const key = keys_.find(name, hash_bytes(name));
+    return key == nullptr || key->touched <= stable_;
+}
+
+bool History::can_prune() const { return !retired_.empty() || (!queue_.empty() && queue_.front().time <= stable_); }
+
+void History::prune(std::size_t budget) {
+    while (budget > 0 && can_prune()) {
+        if (!retired_.empty()) {
+            budget -= retired_.back()->drop_through(Stamp::end_of(kMaxTime), budget, ignore_cell);
+            if (retired_.back()->cells().empty()) retired_.pop_back();
+            continue;
+        }
+        Key* const key = queue_.front().key;
+        if (key->touched <= stable_) {
+            drop_cells(*key);
+            keys_.erase_item(key, hash_bytes(key->name()));
+            Key::destroy(key);
+        } else {
+            if (key->increments) key->increments->drop_through(Stamp::end_of(stable_));
+            if (key->members) budget -= key->members->drop_through(Stamp::end_of(stable_), budget, ignore_cell);
+            if (budget == 0) return;
+            queue_.push_back({newest_, key});
+        }
+        queue_.pop_front();
+        --budget;
+    }
+}
+
+}  // namespace keel::sites

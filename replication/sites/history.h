@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Merges changes in any order of arrival, with the result of running them in the order of their stamps. For that it keeps
+// stamps of the keys that have changed since the stable time. It holds no values, and never reads the journal.
+//
+//     the changes of a key    ---- no effect left ----| floor |---- all of one type ----| last
+//
+// A clear raises the floor. So do a put of a string and a change of another type, which erase all before them.
+//
+// Invariants:
+//   1. The history does not depend on the data. Local writes, replicas and loading therefore pass no Data.
+//   2. No change arrives with a place before the end of the stable time.
+//   3. Changes with equal places arrive in the order in which they apply.
+//   4. While the floor is after the stable time, the history has every cell of the key.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <vector>
+
+#include "datatypes/encodings/table.h"
+#include "replication/sites/data.h"
+
+namespace keel::sites {
+
+class CellHistory;
+
+class History {
+  public:
+    struct Outcome {
+        Stamp winner{};    // set if the change had no effect, because of this later one
+        Stamp replaced{};  // the newest change that it overwrote
+    };
+
+    History();
+    ~History();
+    History(const History&) = delete;
+    History& operator=(const History&) = delete;
+
+    // O(log cells), amortized. But the first late clear of a collection visits all its cells.
+    Outcome merge(const Stamp& stamp, const Change& change, Data* data);
+    // Not set if the key has no history.
+    [[nodiscard]] Stamp last_place(Bytes key) const;
+    // Whether all sites have every change of the key that this site has.
+    [[nodiscard]] bool is_stable(Bytes key) const;
+
+    void set_stable(Time time) { stable_ = time; }
+    [[nodiscard]] bool can_prune() const;
+    // Frees about `budget` keys or cells.
+    void prune(std::size_t budget);
+    [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
+
+  private:
+    struct Key;
+    struct KeyTraits {
+        using Item = Key;
+        static Bytes key(const Key* item);
+    };
+    struct Queued {
+        Time time;  // when this is stable, the key is pruned
+        Key* key;
+    };
+
+    Key& open(Bytes name);
+    Outcome merge_cell(Key& key, const Stamp& stamp, const Change& change, Data* data);
+    static Outcome merge_string(Key& key, const Stamp& stamp, const Change& change, Data* data);
+    static Outcome merge_member(Key& key, const Stamp& stamp, const Change& change, Data* data);
+    Outcome clear_through(Key& key, const Stamp& place, bool has_expired, Data* data);
+    static void clear_members(Key& key, bool has_all_cells, Data* data);
+    void drop_cells(Key& key);
+
+    Table<KeyTraits> keys_;
+    std::deque<Queued> queue_;                           // owns the keys
+    std::vector<std::unique_ptr<CellHistory>> retired_;  // too large to free at once
+    Time stable_ = 0;
+    Time newest_ = 0;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "replication/sites/link.h"
+
+#include <fmt/core.h>
+
+#include <utility>
+
+namespace keel::sites {
+
+namespace {
+
+Error own_loss(const Group& group) {
+    return Error{
+        fmt::format("site '{0}' has older data than it has reported, as after a restore from a backup. Run SITE "
+                    "FORGET {0} at another site, then SITE JOIN with DISCARD at '{0}'",
+                    group.self().name)};
+}
+
+Status check_skew(const Group& group, const Stamp& stamp, const Receiver::Limits& limits) {
+    const std::int64_t ahead_ms = ms_of(stamp.time) - limits.now_ms;
+    if (ahead_ms <= limits.max_skew_ms) return {};
+    const Member* const author = group.find(stamp.site);
+    if (author == nullptr) return kInvalidRecord;
+    return Error{fmt::format("the clock of site '{}' is ahead of that of '{}' by more than site-max-clock-skew ({} ms)",
+                             author->name, group.self().name, limits.max_skew_ms)};
+}
+
+bool is_shared(const Group& group, Bytes key) {
+    return std::ranges::any_of(group.prefixes(), [key](const std::string& prefix) { return key.starts_with(prefix); });
+}
+
+}  // namespace
+
+Greeting Greeting::of(const Site& site, VersionVector vector) {
+    return {site.group().id(), site.group().self().id, site.group().stable(), std::move(vector)};
+}
+
+Result<Greeting> Greeting::take(Bytes& input) {
+    constexpr std::size_t kMaxComplaintBytes = 512;
+    WireReader in{input};
+    if (const std::uint8_t version = in.byte(); version != kFormatVersion)
+        return Error{fmt::format("the sites use the protocol versions {} and {}", kFormatVersion, version)};
+    Greeting greeting{in.fixed<SiteId>(), in.fixed<SiteId>(), in.time(), in.vector(),
+                      std::string{in.text().substr(0, kMaxComplaintBytes)}};
+    if (!in.is_valid()) return Error{"a message is corrupt"};
+    input = in.rest();
+    return greeting;
+}
+
+std::string Greeting::encode() const {
+    std::string out;
+    WireWriter writer{out};
+    writer.byte(kFormatVersion);
+    writer.fixed(group);
+    writer.fixed(site);
+    writer.fixed(stable);
+    writer.vector(vector);
+    writer.text(complaint);
+    return out;
+}
+
+Status check_peer(const Group& group, const Greeting& peer) {
+    const Bytes own_name = group.self().name;
+    if (peer.group != group.id())
+        return Error{
+            "the sites are in different groups. Run SITE CREATE at one site only, and SITE JOIN at the others"};
+    const Member* const member = group.find(peer.site);
+    if (member == nullptr) return Error{fmt::format("site '{}' has not received the other site's join yet", own_name)};
+    if (member == &group.self()) return Error{fmt::format("both servers are site '{}'. Check site-peer", own_name)};
+    if (!member->is_active()) {
+        return Error{
+            fmt::format("site '{0}' was removed with SITE FORGET. Run SITE JOIN with DISCARD or SITE LEAVE at '{0}'",
+                        member->name)};
+    }
+    const auto is_namesake = [member](const Member& one) { return one.is_active() && one.name == member->name; };
+    if (std::ranges::count_if(group.members(), is_namesake) == 1) return {};
+    return Error{fmt::format("two sites have the name '{0}'. Run SITE FORGET {0}, and join them again", member->name)};
+}
+
+Sender::Sender(const Greeting& receiver) : known_(receiver.vector) { known_.raise(Stamp{kMaxTime, receiver.site}); }
+
+bool Sender::append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch) {
+    constexpr int kMaxSkippedChunks = 256;
+    position_ = std::max(position_, journal.begin());
+    for (int skipped = 0; has_more(durable) && skipped < kMaxSkippedChunks; ++skipped) {
+        const Chunk& chunk = *journal.chunk_at(position_);
+        const std::uint64_t end = std::min(chunk.end, durable.position);  // invariant 1
+        if (known_.covers(chunk.last)) {
+            position_ = end;
+            continue;
+        }
+        const ChunkBytes bytes = chunk.bytes != nullptr ? chunk.bytes : fetch(chunk);
+        if (bytes == nullptr) return false;
+        for (Bytes rest = Bytes{*bytes}.substr(position_ - chunk.begin, end - position_); !rest.empty();) {
+            const Result<Record> record = Record::take(rest);
+            KEEL_CHECK(record.has_value());
+            if (!known_.covers(record->stamp)) frame.append(record->bytes);
+        }
+        position_ = end;
+        break;
+    }
+    return true;
+}
+
+Status Receiver::take_frame(const Site& site, std::string frame) {
+    KEEL_CHECK(!has_records());
+    const Group& group = site.group();
+    Bytes records = frame;
+    KEEL_TRY(Greeting sender, Greeting::take(records));
+    KEEL_TRY(check_peer(group, sender));
+    if (const Bytes name = group.find(sender.site)->name; name != sender_name_)
+        return Error{fmt::format("the address of site '{}' leads to site '{}'. Check site-peer", sender_name_, name)};
+    if (sender.vector.of(group.self().id) > group.self().last || sender.stable > group.frontier())
+        return own_loss(group);
+    sender_ = std::move(sender);
+    offset_ = frame.size() - records.size();
+    frame_ = std::move(frame);
+    return {};
+}
+
+Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limits, Prepare prepare) {
+    const Group& group = site.group();
+    // It can have been forgotten since the frame arrived.
+    if (!group.find(sender_.site)->is_active()) return check_peer(group, sender_).error();
+    Bytes rest = Bytes{frame_}.substr(offset_);
+    KEEL_TRY(const Record record, Record::take(rest));
+    const bool is_new = !group.has(record.stamp);
+    if (is_new) {
+        if (record.stamp.site == group.self().id) return own_loss(group);
+        KEEL_TRY(check_skew(group, record.stamp, limits));
+        bool is_prepared = true;
+        for (ChangeReader reader{record}; const Change* const change = reader.next();) {
+            if (!is_shared(group, change->key)) return kInvalidRecord;
+            is_prepared = prepare(change->key) && is_prepared;
+        }
+        if (!is_prepared) return Step::waits;
+        KEEL_TRY(site.merge(record, data));
+    }
+    offset_ += record.bytes.size();
+    return is_new ? Step::merged : Step::duplicate;
+}
+
+}  // namespace keel::sites

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The protocol between two sites. A link carries records in one direction, and the receiver opens it.
+//
+//     receiver ── Greeting ──> sender
+//              <── frame, frame, ...            frame: | Greeting | record | record | ... |
+//
+// There are no acknowledgements: the frames of the opposite link say what the receiver has.
+//
+// Invariants:
+//   1. A frame holds and reports only what the sender cannot lose.
+//   2. A sender omits only records that the receiver has. The others, also those of third sites, keep their order.
+//   3. A link ends when either side loses state, as in a restart or a failover.
+#pragma once
+
+#include <absl/functional/function_ref.h>
+
+#include <string>
+
+#include "replication/sites/site.h"
+
+namespace keel::sites {
+
+struct Greeting {
+    SiteId group = 0;
+    SiteId site = 0;
+    Time stable = 0;
+    VersionVector vector{};
+    std::string complaint{};  // why this site has stopped the opposite link
+
+    [[nodiscard]] static Greeting of(const Site& site, VersionVector vector);
+    // Removes it from the front of `input`.
+    [[nodiscard]] static Result<Greeting> take(Bytes& input);
+    [[nodiscard]] std::string encode() const;
+};
+
+// Whether the author of the greeting is another active site of the same group.
+[[nodiscard]] Status check_peer(const Group& group, const Greeting& peer);
+
+// A state of the journal.
+struct JournalMark {
+    std::uint64_t position = 0;
+    VersionVector vector{};
+
+    [[nodiscard]] static JournalMark end_of(const Site& site) { return {site.journal().end(), site.group().vector()}; }
+};
+
+class Sender {
+  public:
+    // The bytes of a spilled chunk, or null while they are being read.
+    using Fetch = absl::FunctionRef<ChunkBytes(const Chunk&)>;
+
+    explicit Sender(const Greeting& receiver);
+
+    // The receiver has these records, and cannot lose them.
+    void skip(const VersionVector& known) { known_.raise(known); }
+    // Appends the next records, from one chunk at most. Returns false if it waits for `fetch`.
+    bool append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch);
+    [[nodiscard]] bool has_more(const JournalMark& durable) const { return position_ < durable.position; }
+
+  private:
+    VersionVector known_;
+    std::uint64_t position_ = 0;
+};
+
+// Merges the frames of one link, record by record. An error ends the link.
+class Receiver {
+  public:
+    struct Limits {
+        UnixMs now_ms;
+        std::int64_t max_skew_ms;
+    };
+    // Whether the key may be changed now.
+    using Prepare = absl::FunctionRef<bool(Bytes key)>;
+    enum class Step : std::uint8_t { merged, duplicate, waits };
+
+    explicit Receiver(std::string sender_name) : sender_name_(std::move(sender_name)) {}
+
+    // Requires !has_records().
+    Status take_frame(const Site& site, std::string frame);
+    [[nodiscard]] bool has_records() const { return offset_ < frame_.size(); }
+    Result<Step> step(Site& site, Data& data, const Limits& limits, Prepare prepare);
+    // From the last valid frame.
+    [[nodiscard]] const Greeting& sender() const { return sender_; }
+
+  private:
+    std::string sender_name_;
+    Greeting sender_;
+    std::string frame_;
+    std::size_t offset_ = 0;
+};
+
+}  // namespace keel::sites
