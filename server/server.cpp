@@ -33,6 +33,7 @@
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
+#include "server/sites/site_service.h"
 #include "server/stores/backing_stores.h"
 #include "server/tasks.h"
 #include "server/tier/tier.h"
@@ -130,6 +131,20 @@ std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
                                                           .loading = server.loading,
                                                           .stream = server.stream,
                                                           .owns_slot = owns_slot});
+}
+
+void update_loads_keys(Server& server) {
+    server.shares_keys = server.keyspace.shared.any();
+    server.loads_keys = server.tier || (server.stores && !server.settings.stores.all.empty()) || server.shares_keys;
+}
+
+std::unique_ptr<SiteService> make_sites(Server& server) {
+    const auto run_handler = [&server](Context& cx, const Call& call) {
+        return server.tier ? server.tier->run(cx, call) : call.command->run(cx);
+    };
+    return std::make_unique<SiteService>(sites::Dependencies{server.replication_deps, server.lazy_free,
+                                                             server.dispatcher.context(), run_handler,
+                                                             [&server] { update_loads_keys(server); }});
 }
 
 void apply_feed_settings(Server& server) {
@@ -325,6 +340,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       consistency(*this),
       write_gate(*this),
       search(std::make_unique<SearchService>(replication_deps, lazy_free, memory_limit)),
+      sites(make_sites(*this)),
       sliced_replies(*this),
       sentinel_deps{.config = config,
                     .settings = settings,
@@ -460,7 +476,7 @@ void Server::apply_store_settings() {
         settings_comparison.publish(stores::kLifetimesSetting, [this] { return stores->published_lifetimes(); });
     }
     stores->apply_settings();
-    loads_keys = tier || !settings.stores.all.empty();
+    update_loads_keys(*this);
 }
 
 void Server::apply_namespace_settings() {

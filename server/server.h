@@ -113,6 +113,7 @@ class MetricsPort;
 class NamespaceLimits;
 class SearchService;
 class SentinelNode;
+class SiteService;
 class Tier;
 namespace script {
 struct Scripting;
@@ -160,7 +161,8 @@ struct Server {
     KeyGate key_gate;
     std::unique_ptr<BackingStores> stores;  // null until one is configured
     BackedSlots* backed_slots = nullptr;    // the same, for cluster mode
-    bool loads_keys = false;                // there is a tier or a backing store
+    bool loads_keys = false;                // there is a tier, a backing store or a site group
+    bool shares_keys = false;               // there is a site group
     Loading loading;
     Reclaimer reclaimer;
     std::unique_ptr<NamespaceLimits> namespace_limits;  // null without namespaces
@@ -203,6 +205,7 @@ struct Server {
     WriteGate write_gate;
     std::unique_ptr<FanoutService> fanout;  // null outside cluster mode; before all that holds its rounds
     std::unique_ptr<SearchService> search;  // before the sliced queries, which use its indexes
+    std::unique_ptr<SiteService> sites;     // never null
     SlicedReplies sliced_replies;
     Precomputations precomputations{*this};
     const SentinelDependencies sentinel_deps;

@@ -16,6 +16,7 @@
 #include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/sites/site_service.h"
 #include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
@@ -124,12 +125,13 @@ void schedule_background_tasks(Server& server) {
     Reclaimer& reclaimer = server.reclaimer;
     scheduler.add_background([&reclaimer] { return reclaimer.expire(); },
                              [&reclaimer](std::int64_t now_us) { return reclaimer.next_expiry_us(now_us); });
-    // One task with the tier, backing stores, namespaces and search, which then cost nothing if unused. Cooling precedes
-    // eviction.
+    // One task with the tier, backing stores, namespaces, sites and search, which then cost nothing if unused.
+    // Cooling precedes eviction.
     scheduler.add_background(
         [&server] {
             bool has_changed = server.stores && server.stores->work();
             if (server.namespace_limits && server.namespace_limits->work()) has_changed = true;
+            if (server.sites->is_active() && server.sites->work()) has_changed = true;
             if (server.tier) {
                 server.tier->work();
                 server.key_gate.work();
@@ -144,6 +146,7 @@ void schedule_background_tasks(Server& server) {
             if (server.namespace_limits) next_us = std::min(next_us, server.namespace_limits->next_work_us(now_us));
             if (server.stores) next_us = std::min(next_us, server.stores->next_work_us(now_us));
             if (server.search->has_work()) next_us = std::min(next_us, server.search->next_work_us(now_us));
+            if (server.sites->is_active()) next_us = std::min(next_us, server.sites->next_work_us(now_us));
             if (!server.tier) return next_us;
             return server.key_gate.has_work() ? now_us : std::min(next_us, server.tier->next_work_us(now_us));
         });

@@ -34,6 +34,7 @@
 #include "server/request/consistency_prefix.h"
 #include "server/sentinel/sentinel_commands.h"
 #include "server/server.h"
+#include "server/sites/site_commands.h"
 #include "server/stores/store_commands.h"
 
 namespace keel {
@@ -84,6 +85,7 @@ CommandFamilies::CommandFamilies(Server& server) {
     add<ClusterCommands>(server, server.cluster_deps);
     add<ClusterScan>(server, server.cluster_deps);
     add<ShardLinkCommands>(server, server.fanout);
+    add<SiteCommands>(server, server.sites);
     add<ConsistencyCommands>(server);
     add<DiscoveryCommands>(server);
     server.dispatcher.set_prefix_command(server.registry.find(kConsistencyCommand));

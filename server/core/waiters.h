@@ -50,6 +50,8 @@ enum class WaitReason : std::uint8_t {
     slot_order,        // CLUSTER SETSLOT and CLUSTER SYNCSLOTS, for the replicas
     slot_handover,     // a request that has not started, for the end of an atomic migration of its slot
     state_file,        // a command that has taken effect, for nodes.conf or sentinel.conf
+    sites,             // SITE WAIT
+    site_request,      // a SITE command, for a scan or another site
     shutdown,          // SHUTDOWN, for the replicas
 };
 

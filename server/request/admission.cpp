@@ -9,6 +9,7 @@
 #include "server/request/audit_hooks.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
+#include "server/sites/site_service.h"
 #include "server/stores/backing_stores.h"
 
 namespace keel {

@@ -406,6 +406,20 @@ struct NamespaceFeeds {
     }
 };
 
+// Keys that are shared with other sites.
+struct SiteKeys {
+    static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
+    static bool is_active(const auto& server, const Session& /*session*/) { return server.shares_keys; }
+    static bool passes_simple(auto& server, const Session& session, const Call& call) {
+        return server.sites->guard().admits_at_once(session.db_index, call);
+    }
+    template <Origin kOrigin>
+    static Verdict check(auto& server, Session& session, Request& request) {
+        if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
+        return request.verdict_of(server.sites->guard().check(request.footprint, must_finish_script<kOrigin>(request)));
+    }
+};
+
 // The last snapshot or the AOF could not be written.
 struct FailedPersistence {
     static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;

@@ -120,7 +120,7 @@ using Checks = Table<Authentication,  // first, so that an unauthenticated clien
                      ClusterSlot,
                      NamespaceMemory,  // before the server's limit, so that a namespace first evicts its own excess
                      MaxMemory, FailedPersistence, Subscription, LoadingData, ReplicationRole, StaleReplica, ScriptSlot,
-                     ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds,
+                     ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds, SiteKeys,
                      KeyLoading,          // after the refusals, so that a refused request reads nothing
                      Precomputing,        // likewise
                      ConsistencyLevels>;  // last, as it prepares the request to run

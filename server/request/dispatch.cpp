@@ -16,6 +16,7 @@
 #include "server/script/scripting.h"
 #include "server/server.h"
 #include "server/session/secrets.h"
+#include "server/sites/site_service.h"
 #include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
@@ -131,8 +132,11 @@ namespace {
 // In place of the handler alone, if Server::loads_keys. `is_admitted`: the call has just passed Admission::check().
 [[gnu::noinline]] Status Dispatcher::run_with_keys(Context& cx, Session& session, const Call& call, bool is_admitted) {
     const auto handler = [&] { return server_.tier ? server_.tier->run(cx, call) : call.command->run(cx); };
-    if (!server_.stores || replaying_ || session.is_obeyed) return handler();
-    return server_.stores->guard().run(session, call, is_admitted, handler);
+    if (replaying_ || session.is_obeyed) return handler();
+    const auto with_stores = [&] {
+        return server_.stores ? server_.stores->guard().run(session, call, is_admitted, handler) : handler();
+    };
+    return server_.shares_keys ? server_.sites->recorder().run(session, call, with_stores) : with_stores();
 }
 
 // Every request passes these one after the other: as one function they save their registers once.

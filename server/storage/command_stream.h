@@ -59,6 +59,11 @@ class CommandStream {
     void end_own() { stream_.end(); }
     // A write of the server itself, which all readers get.
     void write_own(int db, std::span<const Bytes> words);
+    // The same on behalf of the running command, whose reply waits for it as for its own writes.
+    void write_for_command(int db, std::span<const Bytes> words) {
+        write_own(db, words);
+        said_ = true;
+    }
     // The unit that is under way is not written: the process ends in the middle of it.
     void discard_unit() { discard_ = depth_ > 0; }
     // Where the following commands go. Expired and evicted keys are always propagated, and taps get everything.

@@ -86,6 +86,8 @@ struct FakeServer {
     FakeParts replicator, failover, loading, snapshots, append_log, audit, migrations, write_gate, waiters;
     FakeParts evictor, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels, precomputations;
     FakeParts* namespace_limits = nullptr;
+    bool shares_keys = false;
+    FakeParts* sites = nullptr;
     FakeParts* feeds = nullptr;
     FakeParts* tier = nullptr;
     FakeParts* stores = nullptr;

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// SITE CREATE, FORGET and LEAVE.
+#include "protocol/base/log.h"
+#include "server/core/role.h"
+#include "server/sites/handlers.h"
+#include "server/sites/shareable.h"
+#include "server/sites/site_service.h"
+
+namespace keel::sites {
+
+// SITE CREATE prefix [prefix ...]
+Status site_create(SiteService& service, Context& cx) {
+    constexpr std::size_t kMaxPrefixes = 64;
+    LocalSite& site = service.site();
+    if (service.deps().role.is_replica) return errors::kReadOnly;
+    KEEL_TRY(with_code("ERR ", site.check_settings()));
+    if (service.is_active()) return Error{"ERR the server is already in a group of sites. See SITE LEAVE"};
+    const std::span<const Bytes> arguments = cx.args.rest();
+    if (arguments.size() > kMaxPrefixes) return Error{fmt::format("ERR a group has at most {} prefixes", kMaxPrefixes)};
+    const SharedKeys shared{{arguments.begin(), arguments.end()}};
+    KEEL_TRY(with_code("ERR ", check_shareable(service.deps(), shared)));
+    KEEL_TRY(with_code("ERR ", check_existing_keys(cx.keyspace, shared)));
+
+    const SiteId id = random_site_id(cx.random);
+    std::string part = make_part(PartKind::group);
+    Group{id, cx.settings.sites.name, shared.prefixes, time_of(cx.now())}.encode(part, id);
+    KEEL_TRY(with_code("ERR ", site.apply(part)));
+    log_notice("Created a group of sites as site '{}'", cx.settings.sites.name);
+    cx.reply().ok();
+    return {};
+}
+
+// SITE FORGET name
+Status site_forget(SiteService& service, Context& cx) {
+    const auto name = cx.args.next<Bytes>();
+    if (service.site().get() == nullptr) return kNotInGroup;
+    KEEL_TRY(with_code("ERR ", service.site().check_links()));
+    KEEL_TRY(with_code("ERR ", service.site()->forget(name, cx.now())));
+    service.site().propagate_records();
+    log_notice("Removing site '{}' from the group", name);
+    cx.reply().ok();
+    return {};
+}
+
+// SITE LEAVE
+Status site_leave(SiteService& service, Context& cx) {
+    if (service.deps().role.is_replica) return errors::kReadOnly;
+    if (service.site().get() == nullptr) return kNotInGroup;
+    const std::string name = service.site()->group().self().name;
+    KEEL_TRY(with_code("ERR ", service.site().apply(make_part(PartKind::leave))));
+    log_notice("Left the group of sites; the shared keys are now local. Run SITE FORGET {} at another site", name);
+    cx.reply().ok();
+    return {};
+}
+
+}  // namespace keel::sites

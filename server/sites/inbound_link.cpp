@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/inbound_link.h"
+
+#include <fmt/core.h>
+
+#include "protocol/base/log.h"
+#include "replication/sites/compression.h"
+#include "server/core/scheduler.h"
+
+namespace keel::sites {
+
+InboundLink::InboundLink(const Dependencies& deps, SitePeer peer)
+    : deps_(deps), peer_(std::move(peer)), servers_(peer_.addresses.size()) {}
+
+void InboundLink::poll(const Site& site, std::int64_t now_us) {
+    if (receiver_ && receiver_->has_records()) return;
+    if (receiver_) return poll_server(primary_, site, now_us);
+    for (std::size_t i = 0; i < servers_.size() && !receiver_; ++i) poll_server(i, site, now_us);
+}
+
+void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t now_us) {
+    std::unique_ptr<PeerConnection>& connection = servers_[index].connection;
+    if (connection == nullptr) {
+        if (now_us < servers_[index].retry_us) return;
+        connection = std::make_unique<PeerConnection>(deps_, peer_.addresses[index]);
+        connection->send({"SITELINK", "FOLLOW", Greeting::of(site, site.group().vector()).encode()});
+    }
+    const Result<std::optional<std::string>> reply = connection->receive(now_us);
+    if (!reply) {
+        const Bytes error = reply.error().text();
+        if (error.starts_with(kRefusedCode)) return fail(index, LinkState::stopped, error.substr(kRefusedCode.size()));
+        return fail(index, LinkState::down,
+                    error.substr(error.starts_with(kUnavailableCode) ? kUnavailableCode.size() : 0));
+    }
+    if (!*reply) return;
+    if (!receiver_) receiver_.emplace(peer_.name);
+    primary_ = index;
+    if (const Status taken = take_frame(site, **reply); !taken)
+        return fail(index, LinkState::stopped, taken.error().text());
+    for (Candidate& server : servers_) {
+        server.error.clear();
+        if (server.connection != connection) server.connection.reset();
+    }
+}
+
+Status InboundLink::take_frame(const Site& site, Bytes compressed) {
+    received_bytes_ += compressed.size();
+    KEEL_TRY(std::string frame, decompress(compressed));
+    KEEL_TRY(receiver_->take_frame(site, std::move(frame)));
+    sender_ = receiver_->sender();
+    // The record that has stopped the link may follow in a later frame.
+    if (state_ == LinkState::down || site.group().vector().covers(sender_.vector)) set_state(LinkState::up, {});
+    return {};
+}
+
+bool InboundLink::merge_next(Site& site, SharedData& data) {
+    if (!receiver_ || !receiver_->has_records()) return false;
+    const Result<Receiver::Step> step =
+        receiver_->step(site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms},
+                        [&data](Bytes key) { return data.prepare(key); });
+    if (!step) {
+        fail(primary_, LinkState::stopped, step.error().text());
+        return false;
+    }
+    if (state_ != LinkState::up && *step == Receiver::Step::merged && !receiver_->has_records())
+        set_state(LinkState::up, {});
+    if (*step != Receiver::Step::waits) return true;
+    merge_retry_us_ = deps_.clock.steady_us() + 1000;
+    return false;
+}
+
+void InboundLink::fail(std::size_t index, LinkState state, Bytes cause) {
+    const std::int64_t delay_us = state == LinkState::stopped ? 1'000'000 : 200'000;
+    servers_[index] = {nullptr, deps_.clock.steady_us() + delay_us, std::string{cause}};
+    receiver_.reset();
+    if (state == LinkState::stopped) {
+        stopped_by_ = index;
+        return set_state(state, std::string{cause});
+    }
+    if (state_ == LinkState::stopped && index != stopped_by_) return;
+    std::string causes;
+    for (std::size_t i = 0; i < servers_.size(); ++i) {
+        const SitePeer::Address& address = peer_.addresses[i];
+        if (!servers_[i].error.empty())
+            causes +=
+                fmt::format("{}{}:{}: {}", causes.empty() ? "" : "; ", address.host, address.port, servers_[i].error);
+    }
+    set_state(state, std::move(causes));
+}
+
+void InboundLink::set_state(LinkState state, std::string cause) {
+    if (state == state_ && cause == cause_) return;
+    state_ = state;
+    cause_ = std::move(cause);
+    if (state == LinkState::up) return log_notice("The link from site '{}' is up", peer_.name);
+    log_warning("The link from site '{}' is {}: {}", peer_.name, state == LinkState::down ? "down" : "stopped", cause_);
+}
+
+std::int64_t InboundLink::next_work_us(std::int64_t now_us) const {
+    if (receiver_ && receiver_->has_records()) return std::max(now_us, merge_retry_us_);
+    std::int64_t next_us = kNeverUs;
+    for (const Candidate& server : servers_) {
+        if (server.connection != nullptr)
+            next_us = std::min(next_us, server.connection->has_input() ? now_us : server.connection->timeout_us());
+        else if (!receiver_)
+            next_us = std::min(next_us, server.retry_us);
+    }
+    return next_us;
+}
+
+}  // namespace keel::sites

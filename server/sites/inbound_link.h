@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Receives the records of one other site. It asks all servers of that site at once, and keeps the connection to the one
+// that sends a frame: the primary.
+//
+//     down ─ a valid frame ─> up ─ the connection fails ─> down
+//                               `─ a refusal, or a record that cannot be merged ─> stopped
+//
+// A stopped link also retries, so it resumes when its cause has gone.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "replication/sites/link.h"
+#include "server/sites/peer_connection.h"
+#include "server/sites/shared_data.h"
+
+namespace keel::sites {
+
+enum class LinkState : std::uint8_t { down, up, stopped };
+
+class InboundLink {
+  public:
+    InboundLink(const Dependencies& deps, SitePeer peer);
+
+    // Connects, and reads the next frame if the last one is merged.
+    void poll(const Site& site, std::int64_t now_us);
+    // Merges one record. Returns false if none is ready.
+    bool merge_next(Site& site, SharedData& data);
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+
+    [[nodiscard]] const SitePeer& peer() const { return peer_; }
+    [[nodiscard]] LinkState state() const { return state_; }
+    // Why it is not up.
+    [[nodiscard]] const std::string& cause() const { return cause_; }
+    // From the last frame, also of an earlier connection.
+    [[nodiscard]] const Greeting& sender() const { return sender_; }
+    [[nodiscard]] std::uint64_t received_bytes() const { return received_bytes_; }
+
+  private:
+    struct Candidate {
+        std::unique_ptr<PeerConnection> connection;
+        std::int64_t retry_us = 0;
+        std::string error;
+    };
+
+    void poll_server(std::size_t index, const Site& site, std::int64_t now_us);
+    Status take_frame(const Site& site, Bytes compressed);
+    void fail(std::size_t index, LinkState state, Bytes cause);
+    void set_state(LinkState state, std::string cause);
+
+    const Dependencies& deps_;
+    const SitePeer peer_;
+    std::vector<Candidate> servers_;    // by address
+    std::optional<Receiver> receiver_;  // while it has a connection to the primary,
+    std::size_t primary_ = 0;           //   which is this server
+    Greeting sender_;
+    LinkState state_ = LinkState::down;
+    std::string cause_ = "connecting";
+    std::size_t stopped_by_ = 0;
+    std::int64_t merge_retry_us_ = 0;
+    std::uint64_t received_bytes_ = 0;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/local_site.h"
+
+#include <fmt/core.h>
+
+#include "conf/settings/sites.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "protocol/base/random.h"
+#include "replication/node.h"
+#include "server/core/loading.h"
+#include "server/replication/replicator.h"
+#include "server/session/pause.h"
+#include "server/storage/append_log.h"
+#include "server/storage/command_stream.h"
+
+namespace keel::sites {
+
+LocalSite::LocalSite(const Dependencies& deps, std::function<void()> on_replaced)
+    : deps_(deps), on_replaced_(std::move(on_replaced)) {
+    deps_.keyspace.shared.state = this;
+}
+
+LocalSite::~LocalSite() { deps_.keyspace.shared = {}; }
+
+Status LocalSite::load(Bytes part) {
+    if (deps_.settings.cluster_enabled)
+        return Error{"the data is that of a site, which cluster mode does not support. Run SITE LEAVE on it first"};
+    const Site* const before = site_.get();
+    KEEL_TRY(std::unique_ptr<Site> old, Site::load(site_, part));
+    if (site_.get() != before) note_replaced(std::move(old));
+    // No background task keeps up with an AOF replay.
+    while (site_ && deps_.loading.active() && site_->has_garbage()) site_->collect_garbage();
+    return {};
+}
+
+void LocalSite::reset() { note_replaced(std::exchange(site_, nullptr)); }
+
+void LocalSite::note_replaced(std::unique_ptr<Site> old) {
+    deps_.keyspace.share_prefixes(site_ ? site_->group().prefixes() : std::vector<std::string>{});
+    deps_.on_prefixes_changed();
+    on_replaced_();
+    if (old)
+        deps_.lazy_free.submit(1,
+                               [owner = std::make_shared<std::unique_ptr<Site>>(std::move(old))] { owner->reset(); });
+}
+
+Status LocalSite::apply(Bytes part) {
+    KEEL_TRY(load(part));
+    propagate(part);
+    return {};
+}
+
+void LocalSite::propagate_records() {
+    site_->take_log([this](Bytes part) { propagate(part); });
+}
+
+void LocalSite::propagate(Bytes part) {
+    if (!deps_.stream.on()) return;
+    make_site_apply(part, arguments_);
+    deps_.stream.write_for_command(0, arguments_);
+}
+
+Status LocalSite::check_settings() const {
+    static constexpr ErrorText kCluster{"cluster mode does not support sites"};
+    static constexpr ErrorText kNoName{"site-name is not set"};
+    static constexpr ErrorText kNoAof{"a site needs appendonly yes, and an AOF whose first rewrite has ended"};
+    if (deps_.settings.cluster_enabled) return kCluster;
+    if (deps_.settings.sites.name.empty()) return kNoName;
+    return deps_.append_log.has_all() ? Status{} : Status{kNoAof};
+}
+
+Status LocalSite::check_links() const {
+    static constexpr ErrorText kReplica{"the server is a replica"};
+    static constexpr ErrorText kLoading{"the server is loading its data"};
+    static constexpr ErrorText kNoGroup{"the server is in no group of sites"};
+    static constexpr ErrorText kJoining{"SITE JOIN has not completed"};
+    static constexpr ErrorText kNoMajority{"the server has no majority of its voters"};
+    if (deps_.role.is_replica) return kReplica;
+    if (deps_.loading.active()) return kLoading;
+    if (site_ == nullptr) return kNoGroup;
+    if (site_->is_joining()) return kJoining;
+    KEEL_TRY(check_settings());
+    if (const Bytes name = site_->group().self().name; name != deps_.settings.sites.name) {
+        return Error{
+            fmt::format("site-name is '{}', but the data is that of site '{}'. Correct the setting, or run "
+                        "SITE JOIN with DISCARD",
+                        deps_.settings.sites.name, name)};
+    }
+    return deps_.replicator.node().voters().lacks_majority() ? Status{kNoMajority} : Status{};
+}
+
+bool LocalSite::may_write() const {
+    return !deps_.role.is_replica && !deps_.loading.active() && !deps_.pause.active() && deps_.append_log.on() &&
+           deps_.append_log.refusal() == nullptr && !deps_.replicator.node().voters().lacks_majority();
+}
+
+SiteId random_site_id(Random& random) { return static_cast<SiteId>(1 + random.below(kAnySite - 1)); }
+
+}  // namespace keel::sites

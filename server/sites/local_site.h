@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// This server's copy of its site's state. It is part of the dataset: snapshots hold it, and the command SITE APPLY carries
+// its changes to the AOF and the replicas. So a server is in a group by its data, whatever its settings are.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "replication/sites/site.h"
+#include "server/sites/dependencies.h"
+
+namespace keel::sites {
+
+class LocalSite final : public SiteState {
+  public:
+    // `on_replaced`: the Site is another object now, or none.
+    LocalSite(const Dependencies& deps, std::function<void()> on_replaced);
+    ~LocalSite();
+    LocalSite(const LocalSite&) = delete;
+    LocalSite& operator=(const LocalSite&) = delete;
+
+    // Null outside a group.
+    [[nodiscard]] Site* get() const { return site_.get(); }
+    Site& operator*() const { return *site_; }
+    Site* operator->() const { return site_.get(); }
+
+    [[nodiscard]] Saved save() const override { return site_ ? site_->save() : Saved{}; }
+    Status load(Bytes part) override;
+    void reset() override;
+
+    // On the primary: loads the part and propagates it.
+    Status apply(Bytes part);
+    // Propagates the new records. Must be in one unit of the command stream with their changes of the data.
+    void propagate_records();
+
+    // Why the configuration allows no group.
+    [[nodiscard]] Status check_settings() const;
+    // Why this server cannot have links to other sites now.
+    [[nodiscard]] Status check_links() const;
+    // Whether the server may now write on its own.
+    [[nodiscard]] bool may_write() const;
+
+  private:
+    void propagate(Bytes part);
+    void note_replaced(std::unique_ptr<Site> old);
+
+    const Dependencies& deps_;
+    const std::function<void()> on_replaced_;
+    std::unique_ptr<Site> site_;
+    std::vector<Bytes> arguments_;
+};
+
+[[nodiscard]] SiteId random_site_id(Random& random);
+
+}  // namespace keel::sites

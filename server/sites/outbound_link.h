@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Sends the durable journal to a client that has called SITELINK FOLLOW, as an endless sequence of bulk strings. Each is a
+// compressed frame. The link stays at most one frame ahead of the socket, so a slow receiver costs no memory.
+#pragma once
+
+#include "replication/sites/link.h"
+#include "server/sites/dependencies.h"
+
+namespace keel {
+class Session;
+}
+
+namespace keel::sites {
+
+class OutboundLink {
+  public:
+    OutboundLink(const Dependencies& deps, std::uint64_t session_id, const Greeting& receiver)
+        : deps_(deps), session_id_(session_id), receiver_(receiver), sender_(receiver) {}
+
+    // Null once the connection has ended.
+    [[nodiscard]] Session* session() const;
+    [[nodiscard]] const Greeting& receiver() const { return receiver_; }
+    void skip(const VersionVector& known) { sender_.skip(known); }
+
+    [[nodiscard]] std::int64_t next_work_us(const JournalMark& durable, std::int64_t now_us) const;
+    // When next_work_us() has come.
+    void send_frame(const Site& site, const JournalMark& durable, Bytes complaint, Sender::Fetch fetch);
+    // Sends the error, and closes the connection.
+    void end(Bytes code, Bytes cause) const;
+
+  private:
+    const Dependencies& deps_;
+    const std::uint64_t session_id_;
+    const Greeting receiver_;
+    Sender sender_;
+    std::int64_t keepalive_us_ = 0;
+    std::int64_t fetch_retry_us_ = 0;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/peer_connection.h"
+
+#include <limits>
+
+#include "protocol/base/single_line.h"
+#include "protocol/resp/request_writer.h"
+#include "server/net/dialer.h"
+
+namespace keel::sites {
+
+namespace {
+constexpr std::size_t kMaxUnreadBytes = std::size_t{1} << 20;
+}
+
+PeerConnection::PeerConnection(const Dependencies& deps, const SitePeer::Address& address)
+    : settings_(deps.settings.sites),
+      progress_us_(deps.clock.steady_us()),
+      link_(deps.dialer.connect(
+          {address.host, address.port}, LinkPurpose::replication, [this] { has_input_ = true; }, kMaxUnreadBytes)),
+      reader_({.max_depth = 1, .max_bytes = std::numeric_limits<std::size_t>::max() / 2}) {
+    awaits_login_ = !settings_.user.empty() || !settings_.password.empty();
+    if (awaits_login_) send({"AUTH", settings_.user.empty() ? Bytes{"default"} : settings_.user, settings_.password});
+}
+
+void PeerConnection::send(std::initializer_list<Bytes> request) {
+    std::string bytes;
+    append_request(bytes, request);
+    link_->send(std::move(bytes));
+}
+
+std::int64_t PeerConnection::timeout_us() const { return progress_us_ + std::int64_t{settings_.timeout_ms} * 1000; }
+
+Status PeerConnection::check_alive(std::int64_t now_us) const {
+    if (link_->state() == OutgoingLink::State::ended) return Error{single_line(link_->error())};
+    if (now_us < timeout_us()) return {};
+    return Error{has_reply_ ? "no data within site-timeout" : "no reply within site-timeout"};
+}
+
+Result<std::optional<std::string>> PeerConnection::receive(std::int64_t now_us) {
+    constexpr std::size_t kMaxErrorBytes = 512;
+    while (has_input_) {
+        const ReplyReader::Outcome outcome = reader_.next(link_->received());
+        if (reader_.consumed() != 0) {
+            link_->consume(reader_.consumed());
+            progress_us_ = now_us;
+        }
+        if (outcome == ReplyReader::Outcome::error) return Error{"the reply is not RESP. Check tls-replication"};
+        has_input_ = outcome == ReplyReader::Outcome::complete;
+        if (!has_input_) break;
+        ReplyValue reply = reader_.take();
+        has_reply_ = true;
+        if (reply.is_error()) return Error{single_line(Bytes{reply.text}.substr(0, kMaxErrorBytes))};
+        if (!std::exchange(awaits_login_, false)) return std::optional{std::move(reply.text)};
+    }
+    KEEL_TRY(check_alive(now_us));
+    return std::optional<std::string>{};
+}
+
+}  // namespace keel::sites

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// A connection to one server of another site: it logs in as `site-user`, sends SITELINK requests, and yields the replies.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "conf/settings/sites.h"
+#include "protocol/resp/reply_reader.h"
+#include "server/net/outgoing_link.h"
+#include "server/sites/dependencies.h"
+
+namespace keel::sites {
+
+// The codes of SITELINK's errors: try the site's other servers; this link needs an operator.
+inline constexpr Bytes kUnavailableCode = "SITEDOWN ";
+inline constexpr Bytes kRefusedCode = "SITEREFUSED ";
+
+class PeerConnection {
+  public:
+    PeerConnection(const Dependencies& deps, const SitePeer::Address& address);
+
+    void send(std::initializer_list<Bytes> request);
+    // The next reply, which must be a string, or nothing yet. An error reply, and silence for `site-timeout`, are errors.
+    // The connection is then unusable.
+    [[nodiscard]] Result<std::optional<std::string>> receive(std::int64_t now_us);
+    // Whether receive() has something new to look at.
+    [[nodiscard]] bool has_input() const { return has_input_; }
+    [[nodiscard]] std::int64_t timeout_us() const;
+
+  private:
+    [[nodiscard]] Status check_alive(std::int64_t now_us) const;
+
+    const SiteSettings& settings_;
+    bool has_input_ = true;
+    bool awaits_login_ = false;
+    bool has_reply_ = false;
+    std::int64_t progress_us_;
+    std::unique_ptr<OutgoingLink> link_;
+    ReplyReader reader_;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/shared_data.h"
+
+#include <cstdlib>
+
+#include "conf/settings/memory.h"
+#include "datatypes/cold/store.h"
+#include "datatypes/hash/hash.h"
+#include "datatypes/keyspace/feed_keys.h"
+#include "datatypes/set/set.h"
+#include "datatypes/zset/zset.h"
+#include "protocol/base/log.h"
+#include "protocol/base/number.h"
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
+#include "replication/sites/increments.h"
+#include "server/core/executor.h"
+#include "server/storage/command_stream.h"
+
+namespace keel::sites {
+
+namespace {
+
+static_assert(kNoExpiry == kNoDeadline);
+
+// By CellType.
+constexpr std::array kValueTypes{Type::string, Type::hash, Type::set, Type::zset};
+constexpr std::array<Bytes, 4> kRemovalCommands{"DEL", "HDEL", "SREM", "ZREM"};
+
+// Only a value that went to the tier before its key was shared can be unreadable. The partial merge has not reached the
+// AOF, so a restart repairs both.
+[[noreturn]] void stop_after_failed_merge(Bytes key, const Error& error) {
+    log_warning(
+        "Cannot merge a change of another site into key {}: {}. Exiting, because the sites would differ. "
+        "Restart the server",
+        user_data(quoted(key)), error.text());
+    std::_Exit(1);
+}
+
+cold::LoadedValue must_load(const Keyspace& keyspace, const Entry& entry) {
+    Result<cold::LoadedValue> value = cold::value_of(keyspace, entry);
+    if (!value) stop_after_failed_merge(entry.key(), value.error());
+    return *std::move(value);
+}
+
+void each_name(const ValueRef& value, absl::FunctionRef<void(Bytes)> visit) {
+    if (value.type == Type::hash) {
+        hash::HashView{value}.each([&](const hash::Item& name, const hash::Item& /*value*/, UnixMs /*expiry*/) {
+            hash::ItemText scratch;
+            visit(name.as_text(scratch));
+        });
+    } else if (value.type == Type::set) {
+        set::SetView{value}.each([&](const set::Member& member) { visit(member.text()); });
+    } else {
+        zset::ZSetView{value}.each([&](Bytes member, double /*score*/) { return visit(member), true; });
+    }
+}
+
+}  // namespace
+
+SharedData::SharedData(const Dependencies& deps) : deps_(deps), cx_(deps.context) {
+    session_.deny_blocking = session_.is_obeyed = true;
+    session_.reply.set_muted(true);
+    cx_.caller = &session_;
+    cx_.out = &session_.reply;
+    KEEL_CHECK(cx_.slicer == nullptr && cx_.precomputed == nullptr && cx_.authorizer == nullptr);
+}
+
+bool SharedData::prepare(Bytes key) {
+    Database& db = deps_.keyspace.db(0);
+    return deps_.keyspace.views.databases == 0 || (db.prepare_write(Key{key}) && prepare_feed_for_write(db, key));
+}
+
+Command* SharedData::find_command(Bytes name) const {
+    const auto is_meant = [name](const auto& command) { return equal_nocase(command->spec().name, name); };
+    Command* const named = cx_.registry.find(name);
+    return named != nullptr && is_meant(named) ? named : std::ranges::find_if(cx_.registry.all(), is_meant)->get();
+}
+
+Status SharedData::run(std::span<const Bytes> arguments) {
+    const Call call{.words = arguments, .command = find_command(arguments[0])};
+    cx_.args = Args{arguments, 1, true};
+    cx_.command = call.command;
+    cx_.database = &deps_.keyspace.db(0);
+    Effects& effects = deps_.effects;
+    const DueKeys due_keys = std::exchange(deps_.keyspace.due_keys, DueKeys::show);
+    const bool is_heard = effects.heard();
+    effects.set_heard(false);  // the arguments need no rewriting
+    Status status = deps_.run_handler(cx_, call);
+    effects.set_heard(is_heard);
+    deps_.keyspace.due_keys = due_keys;
+    if (is_heard && effects.dirty() != 0) deps_.stream.write_own(0, arguments);
+    deps_.executor.drain_effects();
+    return status;
+}
+
+void SharedData::must_run(std::initializer_list<Bytes> arguments) {
+    const Status status = run({arguments.begin(), arguments.size()});
+    if (!status) stop_after_failed_merge(arguments.begin()[1], status.error());
+}
+
+const Entry* SharedData::entry_of_type(const CellRef& cell) {
+    const Entry* const entry = stored_entry(deps_.keyspace, cell.key);
+    if (entry == nullptr || entry->logical_type() == kValueTypes[static_cast<std::size_t>(cell.type)]) return entry;
+    erase(cell.key, false);
+    return nullptr;
+}
+
+void SharedData::put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) {
+    if (cell.type == CellType::string) {
+        if (!expiry_ms) return must_run({"SET", cell.key, value, "KEEPTTL"});
+        if (*expiry_ms > 0) return must_run({"SET", cell.key, value, "PXAT", integer_text(*expiry_ms)});
+        must_run({"SET", cell.key, value});
+        if (*expiry_ms == kNoExpiry) return;
+    } else {
+        entry_of_type(cell);
+        if (cell.type == CellType::hash) must_run({"HSET", cell.key, cell.name, value});
+        if (cell.type == CellType::set) must_run({"SADD", cell.key, cell.name});
+        if (cell.type == CellType::zset) must_run({"ZADD", cell.key, value, cell.name});
+    }
+    if (expiry_ms) set_expiry(cell.key, *expiry_ms);
+}
+
+void SharedData::remove(const CellRef& cell) {
+    if (entry_of_type(cell) != nullptr)
+        must_run({kRemovalCommands[static_cast<std::size_t>(cell.type)], cell.key, cell.name});
+}
+
+// The cell holds one.
+std::int64_t SharedData::read_integer(const CellRef& cell) const {
+    const cold::LoadedValue loaded = must_load(deps_.keyspace, *stored_entry(deps_.keyspace, cell.key));
+    const ValueRef& value = loaded.get();
+    if (cell.type == CellType::string) return parse_integer(value.text).value_or(value.integer);
+    const hash::HashView fields{value};
+    hash::ItemText scratch;
+    return parse_integer(fields.value(fields.locate(cell.name)).as_text(scratch)).value_or(0);
+}
+
+void SharedData::add(const CellRef& cell, std::int64_t delta, UnixMs expiry_ms) {
+    entry_of_type(cell);
+    const std::string by = integer_text(delta);
+    const Status status = cell.type == CellType::string ? run(std::array<Bytes, 3>{"INCRBY", cell.key, by})
+                                                        : run(std::array<Bytes, 4>{"HINCRBY", cell.key, cell.name, by});
+    if (!status && status.error().is(errors::kIncrementOverflow))
+        return put(cell, integer_text(wrapping_sum(read_integer(cell), delta)), expiry_ms);
+    if (!status && !status.error().is(errors::kNotInteger) && !status.error().is(errors::kHashNotInteger))
+        stop_after_failed_merge(cell.key, status.error());
+    set_expiry(cell.key, expiry_ms);
+}
+
+void SharedData::erase(Bytes key, bool has_expired) {
+    const Entry* const entry = stored_entry(deps_.keyspace, key);
+    if (entry == nullptr) return;
+    if (!has_expired || !entry->has_deadline()) return must_run({"UNLINK", key});
+    deps_.keyspace.db(0).expire_shared(Key{key}, entry);
+    deps_.executor.drain_effects();
+}
+
+void SharedData::set_expiry(Bytes key, UnixMs expiry_ms) {
+    const Entry* const entry = stored_entry(deps_.keyspace, key);
+    if (entry == nullptr || entry->deadline() == expiry_ms) return;
+    if (expiry_ms == kNoExpiry) return must_run({"PERSIST", key});
+    must_run({"PEXPIREAT", key, integer_text(expiry_ms)});
+}
+
+void SharedData::retain(Bytes key, CellType type, absl::FunctionRef<bool(Bytes name)> keeps) {
+    constexpr std::size_t kMaxArguments = 1024;
+    const Entry* const entry = entry_of_type({key, type});
+    if (entry == nullptr) return;
+    std::vector<std::string> removed;
+    each_name(must_load(deps_.keyspace, *entry).get(), [&](Bytes name) {
+        if (!keeps(name)) removed.emplace_back(name);
+    });
+    for (auto next = removed.begin(); next != removed.end();) {
+        std::vector<Bytes> arguments{kRemovalCommands[static_cast<std::size_t>(type)], key};
+        while (next != removed.end() && arguments.size() < kMaxArguments) arguments.emplace_back(*next++);
+        if (const Status status = run(arguments); !status) stop_after_failed_merge(key, status.error());
+    }
+}
+
+}  // namespace keel::sites

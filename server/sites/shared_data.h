@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Makes the changes of a merge by running the handlers of ordinary commands, and propagates those commands. So replicas,
+// the AOF, backups, indexes, feeds, notifications and tracking treat a merge like any other write.
+#pragma once
+
+#include <array>
+#include <span>
+
+#include "datatypes/command/context.h"
+#include "replication/sites/data.h"
+#include "server/session/session.h"
+#include "server/sites/dependencies.h"
+
+namespace keel::sites {
+
+// The entry of a shared key, also if it has expired.
+[[nodiscard]] inline const Entry* stored_entry(const Keyspace& keyspace, Bytes key) {
+    return keyspace.db(0).table().find(key, hash_key(key));
+}
+
+class SharedData final : public Data {
+  public:
+    explicit SharedData(const Dependencies& deps);
+
+    // False if a write to the key must wait for a snapshot or a sliced command.
+    [[nodiscard]] bool prepare(Bytes key);
+    // Runs and propagates a command in database 0. Its name is in upper case, and ignores rename-command.
+    Status run(std::span<const Bytes> arguments);
+
+    void put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) override;
+    void remove(const CellRef& cell) override;
+    void add(const CellRef& cell, std::int64_t delta, UnixMs expiry_ms) override;
+    void erase(Bytes key, bool has_expired) override;
+    void set_expiry(Bytes key, UnixMs expiry_ms) override;
+    void retain(Bytes key, CellType type, absl::FunctionRef<bool(Bytes name)> keeps) override;
+
+  private:
+    void must_run(std::initializer_list<Bytes> arguments);
+    [[nodiscard]] Command* find_command(Bytes name) const;
+    const Entry* entry_of_type(const CellRef& cell);
+    [[nodiscard]] std::int64_t read_integer(const CellRef& cell) const;
+
+    const Dependencies& deps_;
+    Session session_{0};
+    Context cx_;
+};
+
+}  // namespace keel::sites

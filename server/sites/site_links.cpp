@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/site_links.h"
+
+#include "protocol/base/single_line.h"
+#include "server/core/scheduler.h"
+
+namespace keel::sites {
+
+void SiteLinks::configure() {
+    const std::vector<SitePeer>& peers = deps_.settings.sites.peers;
+    const auto is_wanted = [&](const SitePeer& peer) {
+        return peer.name != site_.group().self().name && site_.group().find_active(peer.name) != nullptr &&
+               std::ranges::count(peers, peer) != 0;
+    };
+    inbound_.remove_if([&](const InboundLink& link) { return !is_wanted(link.peer()); });
+    for (const SitePeer& peer : peers) {
+        if (is_wanted(peer) && std::ranges::count(inbound_, peer, &InboundLink::peer) == 0)
+            inbound_.emplace_back(deps_, peer);
+    }
+}
+
+void SiteLinks::add_outbound(const Session& session, const Greeting& receiver) {
+    outbound_.remove_if([&session](const OutboundLink& link) { return link.session() == &session; });
+    outbound_.emplace_back(deps_, session.id, receiver);
+}
+
+void SiteLinks::end_outbound(Bytes cause) const {
+    for (const OutboundLink& link : outbound_) link.end(kUnavailableCode, cause);
+}
+
+void SiteLinks::receive(SharedData& data, std::int64_t end_us) {
+    constexpr int kRecordsPerStep = 16;
+    for (std::int64_t now_us = deps_.clock.steady_us(); next_receive_us(now_us) <= now_us;) {
+        for (InboundLink& link : inbound_) {
+            link.poll(site_, now_us);
+            for (int i = 0; i < kRecordsPerStep && link.merge_next(site_, data); ++i) {
+            }
+        }
+        now_us = deps_.clock.steady_us();
+        if (now_us >= end_us) break;
+    }
+}
+
+bool SiteLinks::send(std::int64_t now_us, Sender::Fetch fetch) {
+    bool has_output = durable_.update(site_, now_us);
+    outbound_.remove_if([](const OutboundLink& link) { return link.session() == nullptr; });
+    for (OutboundLink& link : outbound_) {
+        if (link.next_work_us(durable(), now_us) > now_us) continue;
+        send_frame(link, fetch);
+        has_output = true;
+    }
+    return has_output;
+}
+
+void SiteLinks::send_frame(OutboundLink& link, Sender::Fetch fetch) {
+    if (const Status valid = check_peer(site_.group(), link.receiver()); !valid)
+        return link.end(kRefusedCode, valid.error().text());
+    Bytes complaint = durable_.obstacle();
+    if (const InboundLink* const opposite = inbound_from(*site_.group().find(link.receiver().site))) {
+        if (opposite->sender().site == link.receiver().site) link.skip(opposite->sender().vector);
+        if (opposite->state() == LinkState::stopped) complaint = opposite->cause();
+    }
+    link.send_frame(site_, durable(), complaint, fetch);
+}
+
+std::int64_t SiteLinks::next_receive_us(std::int64_t now_us) const {
+    std::int64_t next_us = kNeverUs;
+    for (const InboundLink& link : inbound_) next_us = std::min(next_us, link.next_work_us(now_us));
+    return next_us;
+}
+
+std::int64_t SiteLinks::next_send_us(std::int64_t now_us) const {
+    std::int64_t next_us = durable_.next_work_us(site_);
+    for (const OutboundLink& link : outbound_) next_us = std::min(next_us, link.next_work_us(durable(), now_us));
+    return next_us;
+}
+
+const InboundLink* SiteLinks::inbound_from(const Member& member) const {
+    const auto found =
+        std::ranges::find_if(inbound_, [&member](const InboundLink& link) { return link.peer().name == member.name; });
+    return found == inbound_.end() ? nullptr : &*found;
+}
+
+// A site that has not written yet may still be copying.
+Time SiteLinks::confirmed_by(const Member& member) const {
+    const InboundLink* const link = inbound_from(member);
+    const bool has_frame = link != nullptr && link->sender().site == member.id;
+    return std::max(member.last != member.joined ? member.frontier : 0,
+                    has_frame ? link->sender().vector.of(site_.group().self().id) : 0);
+}
+
+PeerStatus SiteLinks::status_of(const Member& member) const {
+    const InboundLink* const link = inbound_from(member);
+    if (link == nullptr) return {.cause = "no site-peer line has its address"};
+    const auto status = [link](LinkState state, Bytes cause) {
+        return PeerStatus{.state = state, .cause = single_line(cause), .received_bytes = link->received_bytes()};
+    };
+    if (link->state() != LinkState::up) return status(link->state(), link->cause());
+    if (!link->sender().complaint.empty()) return status(LinkState::stopped, link->sender().complaint);
+    if (!durable_.obstacle().empty()) return status(LinkState::stopped, durable_.obstacle());
+    const auto is_to_member = [&member](const OutboundLink& one) { return one.receiver().site == member.id; };
+    if (std::ranges::none_of(outbound_, is_to_member))
+        return status(LinkState::down, "it has no connection to this site");
+    return status(LinkState::up, {});
+}
+
+}  // namespace keel::sites

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The links of a site's primary, in both directions, and what they show of the other sites. This object ends with the
+// primary's role and with its data (invariant 3 of replication/sites/link.h).
+#pragma once
+
+#include <list>
+#include <string>
+
+#include "server/sites/durable_journal.h"
+#include "server/sites/inbound_link.h"
+#include "server/sites/outbound_link.h"
+
+namespace keel::sites {
+
+struct PeerStatus {
+    LinkState state = LinkState::down;  // the worse of the two directions
+    std::string cause{};                // a single line; empty while it is up
+    // About the age of this site's oldest write that the other one has not confirmed; 0 if there is none.
+    std::int64_t lag_ms = 0;
+    std::uint64_t received_bytes = 0;
+};
+
+class SiteLinks {
+  public:
+    SiteLinks(const Dependencies& deps, Site& site) : deps_(deps), site_(site), durable_(deps) {}
+
+    // Keeps an inbound link to each other active site that has a `site-peer` line.
+    void configure();
+    void add_outbound(const Session& session, const Greeting& receiver);
+    void end_outbound(Bytes cause) const;
+
+    // Merges records until about `end_us`, with an equal share for each link.
+    void receive(SharedData& data, std::int64_t end_us);
+    // Returns true if the end of the iteration has something to send.
+    bool send(std::int64_t now_us, Sender::Fetch fetch);
+    [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
+    [[nodiscard]] std::int64_t next_send_us(std::int64_t now_us) const;
+
+    [[nodiscard]] const JournalMark& durable() const { return durable_.mark(); }
+    // The time up to which that site cannot lose the records of this one.
+    [[nodiscard]] Time confirmed_by(const Member& member) const;
+    // Without the lag.
+    [[nodiscard]] PeerStatus status_of(const Member& member) const;
+
+  private:
+    [[nodiscard]] const InboundLink* inbound_from(const Member& member) const;
+    void send_frame(OutboundLink& link, Sender::Fetch fetch);
+
+    const Dependencies& deps_;
+    Site& site_;
+    DurableJournal durable_;
+    std::list<InboundLink> inbound_;
+    std::list<OutboundLink> outbound_;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/site_service.h"
+
+#include "server/core/loading.h"
+#include "server/core/waiters.h"
+#include "server/storage/command_stream.h"
+
+namespace keel {
+
+SiteService::SiteService(sites::Dependencies deps)
+    : deps_(std::move(deps)),
+      site_(deps_,
+            [this] {
+                end_links("the data of the server was replaced");
+                deps_.waiters.cancel_all(WaitReason::sites, Error{"UNBLOCKED the state of the site was replaced"});
+            }),
+      rules_(deps_.context.registry),
+      data_(deps_),
+      guard_(deps_, site_, rules_),
+      recorder_(deps_, site_, rules_) {}
+
+void SiteService::end_links(Bytes cause) {
+    if (links_) links_->end_outbound(cause);
+    links_.reset();
+}
+
+Result<sites::SiteLinks*> SiteService::working_links() {
+    static constexpr ErrorText kNotWritable{"the server cannot write now"};
+    if (Status working = site_.check_links(); !working) {
+        end_links(working.error().text());
+        return std::move(working).error();
+    }
+    if (links_) return &*links_;
+    if (!site_.may_write()) return kNotWritable;
+    // A loaded AOF need not be on disk. The fsync of this record covers it.
+    site_->heartbeat(deps_.keyspace.now());
+    site_.propagate_records();
+    links_.emplace(deps_, *site_).configure();
+    return &*links_;
+}
+
+sites::PeerStatus SiteService::status_of(const sites::Member& member) const {
+    sites::PeerStatus status{.cause = "starting"};
+    if (links_)
+        status = links_->status_of(member);
+    else if (const Status working = site_.check_links(); !working)
+        status.cause = working.error().text();
+    const sites::Time confirmed = std::max(links_ ? links_->confirmed_by(member) : 0, member.frontier);
+    if (confirmed < site_->last_write())
+        status.lag_ms = std::max<std::int64_t>(deps_.keyspace.now() - sites::ms_of(confirmed), 1);
+    return status;
+}
+
+bool SiteService::work() {
+    constexpr std::int64_t kConfigureIntervalUs = 100'000;
+    constexpr std::int64_t kMinSliceUs = 500;
+    constexpr std::int64_t kMaxSliceUs = 2000;
+    const std::int64_t now_us = deps_.clock.steady_us();
+    // At least as long as the clients took, so that their load cannot leave the other sites' writes behind.
+    const std::int64_t slice_us = std::clamp(now_us - slice_end_us_, kMinSliceUs, kMaxSliceUs);
+    slice_end_us_ = now_us + slice_us / 2;
+    while (site_->has_garbage() && deps_.clock.steady_us() < slice_end_us_) site_->collect_garbage();
+    slice_end_us_ = now_us + slice_us;
+    bool has_changed = links_.has_value();
+    if (working_links()) {
+        if (now_us >= configure_us_) {
+            links_->configure();
+            configure_us_ = now_us + kConfigureIntervalUs;
+        }
+        has_changed = site_.may_write() && write_records(now_us);
+        has_changed = links_->send(now_us, [](const sites::Chunk& chunk) { return chunk.bytes; }) || has_changed;
+    }
+    slice_end_us_ = deps_.clock.steady_us();
+    return has_changed;
+}
+
+// Merges, expiry and the heartbeat.
+bool SiteService::write_records(std::int64_t now_us) {
+    const bool receives = links_->next_receive_us(now_us) <= now_us;
+    const bool expires = now_us >= expiry_retry_us_ && first_removable() != nullptr;
+    if (!receives && !expires && now_us < next_heartbeat_us()) return false;
+    deps_.keyspace.set_now(deps_.clock.wall_ms());
+    deps_.stream.begin_own();
+    if (receives) links_->receive(data_, slice_end_us_);
+    if (expires) expire_keys(deps_.clock.steady_us() + 250);
+    if (now_us >= next_heartbeat_us()) {
+        site_->heartbeat(deps_.keyspace.now());
+        heartbeat_us_ = now_us;
+    }
+    site_.propagate_records();
+    deps_.stream.end_own();
+    deps_.waiters.check(WaitReason::sites);
+    return true;
+}
+
+const Entry* SiteService::first_expired() const {
+    const Entry* const entry = deps_.keyspace.db(0).first_held();
+    return entry != nullptr && entry->due(deps_.keyspace.now()) ? entry : nullptr;
+}
+
+const Entry* SiteService::first_removable() const {
+    const Entry* const entry = deps_.keyspace.active_expire ? first_expired() : nullptr;
+    return entry != nullptr && site_->may_expire(entry->key(), entry->deadline()) ? entry : nullptr;
+}
+
+void SiteService::expire_keys(std::int64_t end_us) {
+    while (const Entry* const entry = first_removable()) {
+        const std::string key{entry->key()};
+        if (!data_.prepare(key)) {
+            expiry_retry_us_ = end_us + 1000;
+            break;
+        }
+        site_->record_expiry(key, entry->deadline(), deps_.keyspace.now());
+        ++deps_.keyspace.counters.expired_actively;
+        data_.erase(key, true);
+        if (deps_.clock.steady_us() >= end_us) break;
+    }
+    site_->commit();
+}
+
+// Each heartbeat costs an fsync at every site, so an idle group sends few.
+std::int64_t SiteService::next_heartbeat_us() const {
+    return heartbeat_us_ + (site_->has_recent_changes() || first_expired() != nullptr ? 100'000 : 1'000'000);
+}
+
+std::int64_t SiteService::next_work_us(std::int64_t now_us) const {
+    if (site_->has_garbage()) return now_us;
+    if (!links_) return kNeverUs;
+    const std::int64_t send_us = links_->next_send_us(now_us);
+    if (!site_.may_write()) return send_us;
+    const std::int64_t expiry_us = first_removable() != nullptr ? std::max(now_us, expiry_retry_us_) : kNeverUs;
+    return std::min({send_us, expiry_us, links_->next_receive_us(now_us), next_heartbeat_us()});
+}
+
+}  // namespace keel

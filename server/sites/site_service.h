@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Active-active as part of the server (docs/internals/active-active.md): owns the parts, and runs their background work.
+//
+//     clients ─> WriteGuard ─> WriteRecorder ─> LocalSite <─ SiteLinks ─> other sites
+//                                                   `─> AOF, replicas      `─> SharedData
+#pragma once
+
+#include <optional>
+
+#include "server/sites/local_site.h"
+#include "server/sites/site_links.h"
+#include "server/sites/write_guard.h"
+#include "server/sites/write_recorder.h"
+
+namespace keel {
+
+class SiteService {
+  public:
+    explicit SiteService(sites::Dependencies deps);
+
+    [[nodiscard]] const sites::Dependencies& deps() const { return deps_; }
+    [[nodiscard]] sites::LocalSite& site() { return site_; }
+    [[nodiscard]] sites::SharedData& data() { return data_; }
+    [[nodiscard]] const sites::WriteGuard& guard() const { return guard_; }
+    [[nodiscard]] sites::WriteRecorder& recorder() { return recorder_; }
+    // Null unless this server is the working primary of a site.
+    [[nodiscard]] sites::SiteLinks* links() { return links_ ? &*links_ : nullptr; }
+    // The same, or why not.
+    [[nodiscard]] Result<sites::SiteLinks*> working_links();
+
+    // Of another site of the group.
+    [[nodiscard]] sites::PeerStatus status_of(const sites::Member& member) const;
+
+    // False if the next two need not be called.
+    [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
+    // A background task of the Scheduler.
+    bool work();
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+
+  private:
+    void end_links(Bytes cause);
+    bool write_records(std::int64_t now_us);
+    void expire_keys(std::int64_t end_us);
+    [[nodiscard]] const Entry* first_expired() const;
+    [[nodiscard]] const Entry* first_removable() const;
+    [[nodiscard]] std::int64_t next_heartbeat_us() const;
+
+    const sites::Dependencies deps_;
+    sites::LocalSite site_;
+    const sites::MergeRules rules_;
+    sites::SharedData data_;
+    sites::WriteGuard guard_;
+    sites::WriteRecorder recorder_;
+    std::optional<sites::SiteLinks> links_;
+    std::int64_t heartbeat_us_ = 0;  // of the last one
+    std::int64_t configure_us_ = 0;  // when the links are next compared with the settings
+    std::int64_t expiry_retry_us_ = 0;
+    std::int64_t slice_end_us_ = 0;
+};
+
+}  // namespace keel

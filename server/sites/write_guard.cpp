@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/write_guard.h"
+
+#include <fmt/core.h>
+
+#include "conf/settings/sites.h"
+#include "protocol/base/number.h"
+#include "server/core/role.h"
+#include "server/storage/append_log.h"
+#include "server/storage/command_stream.h"
+
+namespace keel::sites {
+
+namespace {
+
+constexpr Flag kMayWrite = Flag::write | Flag::may_replicate | Flag::claims_keys;
+constexpr ErrorText kIncompleteCopy{"LOADING the shared keys are incomplete until SITE JOIN has succeeded"};
+constexpr ErrorText kWriteWithoutAof{"MISCONF writes to keys shared between sites need appendonly yes"};
+constexpr ErrorText kWriteWithoutPropagation{
+    "NOMERGE a script may change keys shared between sites only with redis.REPL_ALL"};
+
+Error no_merge(const Call& call, Bytes remedy = {}) {
+    return Error{
+        fmt::format("NOMERGE '{}' is not allowed on keys shared between sites{}", call.command->name(), remedy)};
+}
+
+bool replaces_database_0(const Footprint::Step& step) {
+    const Call& call = *step.call;
+    if (has(step.flags, Flag::flushes)) return step.db == 0 || has(step.flags, Flag::all_dbs);
+    return call.command->name() == "swapdb" &&
+           (parse_integer(call.words[1]) == 0) != (parse_integer(call.words[2]) == 0);
+}
+
+}  // namespace
+
+bool WriteGuard::admits_at_once(int db, const Call& call) const {
+    const Command& command = *call.command;
+    if (site_->is_joining()) return false;
+    if (!command.is(kMayWrite)) return true;
+    const bool has_one_key = call.first_key_at != 0 && command.first_key() == command.last_key() &&
+                             !command.is(Flag::movablekeys) && command.spec().find_database == nullptr;
+    return has_one_key && !deps_.keyspace.shared.contains(db, call.words[call.first_key_at]);
+}
+
+Status WriteGuard::check(Footprint& footprint, bool must_finish) const {
+    if (!has(footprint.flags(), kMayWrite) && !site_->is_joining()) return {};
+    for (const Footprint::Step& step : footprint.steps()) {
+        KEEL_TRY(check_step(step, must_finish));
+    }
+    return {};
+}
+
+Status WriteGuard::check_step(const Footprint::Step& step, bool must_finish) const {
+    if (step.keys.empty()) return replaces_database_0(step) ? Status{no_merge(*step.call)} : Status{};
+    // The commands of a script come here one by one.
+    const bool may_write = has(step.flags, kMayWrite) && !has(step.flags, Flag::runs_script);
+    const SharedKeys& shared = deps_.keyspace.shared;
+    for (const KeyPosition& position : step.keys) {
+        const Bytes key = step.call->words[position.index];
+        const bool is_moved = step.keys.size() == 1 && shared.contains(step.db, key);
+        if (has(position.use, Use::not_key) || (!is_moved && !shared.contains(step.written_db(position), key)))
+            continue;
+        if (site_->is_joining()) return kIncompleteCopy;
+        if (may_write && (!has(position.use, Use::ro) || has(step.flags, Flag::claims_keys)))
+            return check_write(*step.call, must_finish);
+    }
+    return {};
+}
+
+Status WriteGuard::check_write(const Call& call, bool must_finish) const {
+    const MergeRule& rule = rules_.of(*call.command);
+    if (!rule.allows(call.words)) return no_merge(call);
+    if (!deps_.settings.sites.allows_local_conditions && rule.is_conditional(call.words))
+        return no_merge(call, " in a form that two sites can both win. See site-local-conditions");
+    if (rule.merge == Merge::nothing) return {};
+    if (deps_.role.is_replica) return errors::kReadOnly;
+    if (deps_.stream.propagation() != Propagation::all) return kWriteWithoutPropagation;
+    if (!deps_.append_log.on()) return kWriteWithoutAof;
+    return must_finish ? Status{} : check_capacity();
+}
+
+Status WriteGuard::check_capacity() const {
+    if (site_->journal().bytes() <= deps_.settings.sites.journal_bytes) return {};
+    const Group& group = site_->group();
+    const std::int64_t behind_s = std::max<std::int64_t>(ms_of(group.newest()) - ms_of(group.stable()), 0) / 1000;
+    return Error{fmt::format("SITEFULL site '{}' is {} s behind", group.slowest().name, behind_s)};
+}
+
+}  // namespace keel::sites

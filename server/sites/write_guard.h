@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The admission check for shared keys. It refuses each request whose changes WriteRecorder could not record.
+#pragma once
+
+#include "server/core/footprint.h"
+#include "server/sites/local_site.h"
+#include "server/sites/merge_rules.h"
+
+namespace keel::sites {
+
+class WriteGuard {
+  public:
+    WriteGuard(const Dependencies& deps, const LocalSite& site, const MergeRules& rules)
+        : deps_(deps), site_(site), rules_(rules) {}
+
+    // For a simple command: true if it neither writes to a shared key nor can be refused.
+    [[nodiscard]] bool admits_at_once(int db, const Call& call) const;
+    // `must_finish`: a script that has written is not stopped by a full journal.
+    [[nodiscard]] Status check(Footprint& footprint, bool must_finish) const;
+
+  private:
+    [[nodiscard]] Status check_step(const Footprint::Step& step, bool must_finish) const;
+    [[nodiscard]] Status check_write(const Call& call, bool must_finish) const;
+    [[nodiscard]] Status check_capacity() const;
+
+    const Dependencies& deps_;
+    const LocalSite& site_;
+    const MergeRules& rules_;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/sites/write_recorder.h"
+
+#include "datatypes/cold/store.h"
+#include "datatypes/set/set.h"
+#include "datatypes/zset/zset.h"
+#include "protocol/base/number.h"
+#include "server/core/role.h"
+
+namespace keel::sites {
+
+namespace {
+
+// Invalid arguments select nothing, and make the handler fail.
+zset::Ranks ranks_to_remove(Merge merge, const zset::ZSetView& set, std::span<const Bytes> arguments) {
+    if (merge == Merge::remove_by_score) {
+        const auto range = zset::parse_score_range(arguments[2], arguments[3], false);
+        return range ? set.ranks(*range) : zset::Ranks{};
+    }
+    if (merge == Merge::remove_by_text) {
+        const auto range = zset::parse_text_range(arguments[2], arguments[3]);
+        return range ? set.ranks(*range) : zset::Ranks{};
+    }
+    const auto first = arguments.size() > 2 ? parse_integer(arguments[2]) : 1;
+    if (merge == Merge::remove_by_rank) {
+        const auto last = parse_integer(arguments[3]);
+        return first && last ? zset::ranks_between(*first, *last, set.size()) : zset::Ranks{};
+    }
+    const auto count = std::min(static_cast<std::size_t>(std::max<std::int64_t>(first.value_or(0), 0)), set.size());
+    return {merge == Merge::pop_min ? 0 : set.size() - count, count};
+}
+
+// The members that a command is about to remove without naming them, or propagating their names.
+Result<std::vector<std::string>> unnamed_members(const Keyspace& keyspace, const Entry* entry, Merge merge,
+                                                 std::span<const Bytes> arguments) {
+    std::vector<std::string> members;
+    const Type type = merge == Merge::pop_random ? Type::set : Type::zset;
+    if (merge < Merge::remove_by_rank || entry == nullptr || entry->logical_type() != type) return members;
+    KEEL_TRY(const cold::LoadedValue value, cold::value_of(keyspace, *entry));
+    if (type == Type::zset) {
+        const zset::ZSetView set{value.get()};
+        set.each(set.by_rank(ranks_to_remove(merge, set, arguments)),
+                 [&](Bytes member, double /*score*/) { return members.emplace_back(member), true; });
+    } else if (const set::SetView set{value.get()};
+               arguments.size() > 2 && std::cmp_greater_equal(parse_integer(arguments[2]).value_or(0), set.count())) {
+        set.each([&](const set::Member& member) { members.emplace_back(member.text()); });
+    }
+    return members;
+}
+
+}  // namespace
+
+Status WriteRecorder::run(const Session& session, const Call& call, absl::FunctionRef<Status()> handler) {
+    const bool is_request = client_ == nullptr;
+    if (is_request) client_ = &session;
+    if (call.command->is(Flag::admin) && client_ == &session) commit();  // invariant 1
+    const MergeRule& rule = rules_.of(*call.command);
+    Status status = rule.merge > Merge::nothing && session.db_index == 0 ? run_write(rule, call, handler) : handler();
+    if (is_request) {
+        client_ = nullptr;
+        commit();
+    }
+    return status;
+}
+
+void WriteRecorder::commit() {
+    if (site_.get() == nullptr) return;
+    site_->commit();
+    site_.propagate_records();
+}
+
+const Entry* WriteRecorder::remove_if_expired(Bytes key) {
+    const Entry* const entry = stored_entry(deps_.keyspace, key);
+    if (entry == nullptr || !deps_.keyspace.db(0).due(*entry)) return entry;
+    site_->record_expiry(key, entry->deadline(), deps_.keyspace.now());
+    deps_.keyspace.db(0).expire_shared(Key{key}, entry);
+    return nullptr;
+}
+
+Status WriteRecorder::run_write(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler) {
+    if (rule.merge <= Merge::deletion) return run_on_whole_keys(rule, call, handler);
+    const Bytes key = call.words[1];
+    if (!deps_.keyspace.shared.has_prefix(key)) return handler();
+    if (deps_.role.is_replica) return errors::kReadOnly;  // after REPLICAOF in the same transaction
+    const Entry* const before = remove_if_expired(key);
+    const bool has_existed = before != nullptr;
+    KEEL_TRY(const auto removed, unnamed_members(deps_.keyspace, before, rule.merge, call.words));
+    const std::uint64_t dirty = deps_.effects.dirty();
+    KEEL_TRY(handler());
+    const Write write{rule, call.words, stored_entry(deps_.keyspace, key), !has_existed,
+                      deps_.effects.dirty() != dirty};
+    for (const std::string& member : removed) record_removal(write, member);
+    record_write(write);
+    return {};
+}
+
+Status WriteRecorder::run_on_whole_keys(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler) {
+    const SharedKeys& shared = deps_.keyspace.shared;
+    static_cast<void>(call.command->find_keys(call.words, keys_));  // the handler reports a syntax error
+    for (const KeyPosition& position : keys_.all()) {
+        if (!shared.has_prefix(call.words[position.index])) continue;
+        if (deps_.role.is_replica) return errors::kReadOnly;
+        remove_if_expired(call.words[position.index]);
+    }
+    const std::size_t earlier_changes = deps_.effects.changes().size();
+    KEEL_TRY(handler());
+    if (rule.merge == Merge::deletion) {
+        for (const Bytes key : call.words.subspan(1)) {
+            if (shared.has_prefix(key)) record({.op = Op::clear, .key = key});
+        }
+        return {};
+    }
+    for (const keel::Change& change : deps_.effects.changes().subspan(earlier_changes)) {
+        if (change.touches && shared.has_prefix(change.key))
+            record_whole_key(change.key, change.event.name == events::kSet.name);
+    }
+    return {};
+}
+
+void WriteRecorder::record_whole_key(Bytes key, bool has_new_value) {
+    const Entry* const entry = stored_entry(deps_.keyspace, key);
+    if (entry == nullptr) return record({.op = Op::clear, .key = key});
+    IntegerText scratch;
+    record({.op = has_new_value ? Op::put : Op::ttl,
+            .key = key,
+            .value = has_new_value ? entry->text(scratch) : Bytes{},
+            .expiry_ms = entry->deadline(),
+            .sets_expiry = true});
+}
+
+Change WriteRecorder::change_of(const Write& write, Op op) {
+    return {.op = op,
+            .type = write.rule.type,
+            .key = write.arguments[1],
+            .expiry_ms = write.entry->deadline(),
+            .sets_expiry = write.has_created};
+}
+
+void WriteRecorder::record_removal(const Write& write, Bytes member) {
+    record({.op = Op::remove, .type = write.rule.type, .key = write.arguments[1], .cell = member});
+}
+
+void WriteRecorder::record_write(const Write& write) {
+    const std::span<const Bytes> rest = write.arguments.subspan(2);
+    switch (write.rule.merge) {
+        case Merge::increment:
+        case Merge::decrement: {
+            Change change = change_of(write, Op::add);
+            if (change.type == CellType::hash) change.cell = rest.front();
+            const std::int64_t amount = rest.empty() ? 1 : parse_integer(rest.back()).value_or(0);
+            change.delta = write.rule.merge == Merge::increment ? amount : -amount;
+            return record(change);
+        }
+        case Merge::put_members: return record_puts(write);
+        case Merge::remove_members:
+            for (const Bytes member : rest) record_removal(write, member);
+            return;
+        case Merge::pop_random:
+            for (const Rewrite& removal : deps_.effects.rewrites()) {
+                for (const std::string& member : std::span{removal.words}.subspan(2)) record_removal(write, member);
+            }
+            return;
+        default: return;
+    }
+}
+
+void WriteRecorder::record_puts(const Write& write) {
+    const bool is_conditional = write.rule.is_conditional(write.arguments);
+    if (is_conditional && !write.has_changed) return;
+    Change change = change_of(write, Op::put);
+    const bool has_scores = change.type == CellType::zset;
+    const std::size_t step = change.type == CellType::set ? 1 : 2;
+    const auto rest = write.arguments.subspan(2 + (has_scores ? zadd_options(write.arguments).size() : 0));
+    for (std::size_t i = 0; i < rest.size(); i += step) {
+        change.cell = rest[has_scores ? i + 1 : i];
+        if (step == 2) change.value = rest[has_scores ? i : i + 1];
+        const bool was_skipped = is_conditional && has_scores &&
+                                 zset::ZSetView{write.entry->value()}.score(change.cell) != parse_double(change.value);
+        if (!was_skipped) record(change);
+    }
+}
+
+}  // namespace keel::sites

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Surrounds each handler on a server with shared keys, and turns what it did to them into the changes of a record.
+//
+// Invariants:
+//   1. A request, also EXEC or a script, gives at most one record. Only an administrative command inside it, which may save
+//      or replace the data, ends the record early.
+//   2. A handler that writes never meets an expired shared key.
+//   3. An unconditional write is recorded even if it changes nothing here, since it can win over one that has yet to arrive.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "server/session/call.h"
+#include "server/sites/local_site.h"
+#include "server/sites/merge_rules.h"
+#include "server/sites/shared_data.h"
+
+namespace keel::sites {
+
+class WriteRecorder {
+  public:
+    WriteRecorder(const Dependencies& deps, LocalSite& site, const MergeRules& rules)
+        : deps_(deps), site_(site), rules_(rules) {}
+
+    Status run(const Session& session, const Call& call, absl::FunctionRef<Status()> handler);
+
+  private:
+    // A command on one key.
+    struct Write {
+        const MergeRule& rule;
+        std::span<const Bytes> arguments;
+        const Entry* entry;  // afterwards
+        bool has_created;
+        bool has_changed;
+    };
+
+    Status run_write(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler);
+    Status run_on_whole_keys(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler);
+    const Entry* remove_if_expired(Bytes key);
+    void record_whole_key(Bytes key, bool has_new_value);
+    void record_write(const Write& write);
+    void record_puts(const Write& write);
+    void record_removal(const Write& write, Bytes member);
+    [[nodiscard]] static Change change_of(const Write& write, Op op);
+    void record(const Change& change) { site_->record(change, deps_.keyspace.now()); }
+    void commit();
+
+    const Dependencies& deps_;
+    LocalSite& site_;
+    const MergeRules& rules_;
+    const Session* client_ = nullptr;  // of the running request
+    KeyList keys_;
+};
+
+}  // namespace keel::sites
