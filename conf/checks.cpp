@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 
+#include "conf/settings/sites.h"
 #include "protocol/base/bytes.h"
 
 namespace keel::checks {
@@ -113,6 +114,11 @@ Status ipv6(std::span<const std::string> words) {
 
 Status cluster_file(std::span<const std::string> words) {
     return words[0].empty() ? Status{kClusterFileEmpty} : Status{};
+}
+
+Status sites_outside_cluster(const SettingsView& settings) {
+    if (!settings.cluster_enabled || (settings.sites.name.empty() && settings.sites.peers.empty())) return {};
+    return Error{"site-name and site-peer are not allowed in cluster mode"};
 }
 
 }  // namespace keel::checks

@@ -12,6 +12,7 @@
 #include <array>
 
 #include "conf/builtin_modules.h"
+#include "conf/checks.h"
 #include "conf/config.h"
 #include "conf/file_text.h"
 #include "conf/near_name.h"
@@ -251,6 +252,8 @@ Status Config::after_load() {
     if (settings_->cluster.enabled && !settings_->replication.primary_host.empty()) {
         return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\n{}\n", product_, kReplicaInCluster)};
     }
+    if (const Status valid = checks::sites_outside_cluster(view_); !valid)
+        return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\n{}\n", product_, valid.error().text())};
     return {};
 }
 

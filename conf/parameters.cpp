@@ -17,6 +17,7 @@ const std::vector<Parameter>& parameters() {
         add_namespace_rows(rows);
         add_persistence_rows(rows);
         add_replication_rows(rows);
+        add_site_rows(rows);
         add_cluster_rows(rows);
         add_observation_rows(rows);
         add_filter_rows(rows);

@@ -33,6 +33,7 @@ void add_process_rows(Rows& rows);
 void add_data_rows(Rows& rows);
 void add_persistence_rows(Rows& rows);
 void add_replication_rows(Rows& rows);
+void add_site_rows(Rows& rows);
 void add_cluster_rows(Rows& rows);
 void add_observation_rows(Rows& rows);
 void add_filter_rows(Rows& rows);

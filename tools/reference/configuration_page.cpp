@@ -34,6 +34,7 @@ constexpr SettingsSection kSettingsSections[] = {
     {"Time series", add_timeseries_rows},
     {"Persistence", add_persistence_rows},
     {"Replication and voters", add_replication_rows},
+    {"Active-active", add_site_rows},
     {"Cluster", add_cluster_rows},
     {"Scripting, slow log, latency and notifications", add_observation_rows},
     {"Unsupported settings", add_foreign_rows},
