@@ -2,10 +2,7 @@
 """While CLUSTER FAILOVER pauses a primary, its replication offset is the one that it announced."""
 import contextlib
 import os
-import select
 import signal
-import socket
-import threading
 import time
 
 import pytest
@@ -13,6 +10,7 @@ import pytest
 from clusters import cluster, cluster_info, form, id_of, key_in, order, ranges, start_node
 from group import position, replication, together
 from keel import keel_only, plain_only, wait_for
+from proxy import Proxy
 
 pytestmark = [keel_only, plain_only]
 KEY = key_in(ranges(2)[0])
@@ -67,51 +65,12 @@ def test_the_primary_stays_paused_when_the_bus_link_breaks(nodes):
     assert primary.info("clients")["paused_reason"] == "failover_in_progress"
 
 
-class SlowLink:
-    """A proxy for a replication link. While `flowing` is clear, it forwards nothing."""
-
-    def __init__(self, port):
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        self.flowing = threading.Event()
-        self.flowing.set()
-        self._target = ("127.0.0.1", port)
-        self._other_end = {}
-        self._stop = False
-        self._thread = threading.Thread(target=self._run, daemon=True)
-        self._thread.start()
-
-    def _run(self):
-        while not self._stop:
-            for source in select.select([self.listener, *self._other_end], [], [], 0.05)[0]:
-                self.flowing.wait()
-                if source is self.listener:
-                    near, far = self.listener.accept()[0], socket.create_connection(self._target)
-                    self._other_end.update({near: far, far: near})
-                elif source in self._other_end:
-                    self._forward(source)
-
-    def _forward(self, source):
-        with contextlib.suppress(OSError):
-            if data := source.recv(65536):
-                return self._other_end[source].sendall(data)
-        self._other_end.pop(self._other_end[source]).close()
-        self._other_end.pop(source).close()
-
-    def close(self):
-        self._stop = True
-        self.flowing.set()
-        self._thread.join()
-        for one in [self.listener, *self._other_end]:
-            one.close()
-
-
 @contextlib.contextmanager
 def slowly_replicated(start, replica_kind, timeout_ms):
     config = {"cluster-node-timeout": 60000, "cluster-ping-interval": 100, "cluster-manual-failover-timeout": timeout_ms}
     primary = start_node(start, config=config)
     replica = start_node(start, replica_kind, config if replica_kind == "keel" else {"cluster-node-timeout": 60000})
-    with contextlib.closing(SlowLink(primary.port)) as link:
+    with contextlib.closing(Proxy(primary.port)) as link:
         with primary.client() as c:
             assert c("CONFIG", "SET", "cluster-announce-port", link.port) == "OK"
         form([primary], [replica])
