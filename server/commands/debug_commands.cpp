@@ -181,6 +181,12 @@ std::string describe_table(std::size_t slots, std::size_t elements, std::size_t 
         static_cast<double>(elements) / static_cast<double>(slots), bytes);
 }
 
+// The record of a transaction is complete only at its end.
+Status check_site_can_reload(const Context& cx) {
+    if (!cx.keyspace.shared.any() || !cx.caller->deny_blocking) return {};
+    return Error{"ERR a site cannot reload its data inside a transaction or script"};
+}
+
 }  // namespace
 
 // OBJECT key
@@ -255,6 +261,9 @@ Status DebugCommands::reload(Context& cx) {
             return Error{"ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options."};
     }
     if (server_.loading.active()) return errors::kLoading;
+    if (cx.keyspace.shared.any() && (!save || !flush))
+        return Error{"ERR NOSAVE and NOFLUSH are not allowed in a group of sites, which would then differ"};
+    KEEL_TRY(check_site_can_reload(cx));
     const Status reloaded = server_.snapshots.reload(save, flush, merge);
     server_.append_log.note_unsaid();
     cx.effects.flushed(-1);  // whatever anybody knew of any key
@@ -271,6 +280,7 @@ Status DebugCommands::reload(Context& cx) {
 // LOADAOF
 Status DebugCommands::load_log(Context& cx) {
     if (server_.loading.active()) return errors::kLoading;
+    KEEL_TRY(check_site_can_reload(cx));
     KEEL_TRY(server_.append_log.reload());
     server_.replicator.break_history();
     cx.effects.flushed(-1);

@@ -288,6 +288,8 @@ Status LogApplier::run(Call& call) {
         return {};
     // The command is valid, so skipping it would lose a write.
     if (session_.reply.last_error().starts_with("IOERR")) return Error{describe_failure(call)};
+    // The data would have writes that the other sites never receive.
+    if (is_named(call, "site|apply")) return Error{describe_failure(call)};
     // What follows would go to another database than it was meant for.
     if (call.command->spec().name == "select")
         return Error{fmt::format("Can't SELECT the database {} ({} are configured)", quoted(call.words[1]),

@@ -319,7 +319,12 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
         deps_.keyspace.clear(false);
         static_cast<void>(deps_.scripting.libraries.flush());
     }
-    return load_file(path(), merge);
+    Status loaded = load_file(path(), merge);
+    if (deps_.keyspace.shared.any() && (!loaded || !save_first)) {
+        log_warning("Discarding the site state of the snapshot, which may not match the data. The keys are now local");
+        deps_.keyspace.shared.state->reset();
+    }
+    return loaded;
 }
 
 // ---- Saving ----
