@@ -64,7 +64,10 @@ class SnapshotWriter {
     Status write_site_state() {
         if (!plan_.site) return {};
         return plan_.site([this](Bytes part) {
-            write_aux(kSiteField, part);
+            put(Opcode::aux);
+            out_.string(kSiteField);
+            out_.length(part.size());  // without LZF: most of a large journal is already compressed
+            out_.raw(part);
             return out_.status() ? Status{} : Status{out_.status().error()};
         });
     }

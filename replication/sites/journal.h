@@ -25,6 +25,8 @@ class SpilledChunk {
     virtual ~SpilledChunk() = default;
     // Blocks. May be called on any thread, and in a forked child.
     [[nodiscard]] virtual Result<std::string> read() const = 0;
+    // The same as a frame of compress().
+    [[nodiscard]] virtual Result<std::string> read_compressed() const = 0;
 };
 
 using ChunkBytes = std::shared_ptr<const std::string>;

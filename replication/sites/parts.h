@@ -13,12 +13,13 @@
 namespace keel::sites {
 
 enum class PartKind : std::uint8_t {
-    group = 'G',    // replaces all state with a Group and an empty journal
-    joining = 'I',  // the same for a site whose copy of the shared keys is incomplete
-    journal = 'J',  // records that the Group already counts
-    joined = 'C',   // the copy is complete
-    records = 'R',  // new records
-    leave = 'L',    // discards all state
+    group = 'G',       // replaces all state with a Group and an empty journal
+    joining = 'I',     // the same for a site whose copy of the shared keys is incomplete
+    journal = 'J',     // records that the Group already counts
+    compressed = 'Z',  // the same as one zstd frame
+    joined = 'C',      // the copy is complete
+    records = 'R',     // new records
+    leave = 'L',       // discards all state
 };
 
 struct Part {
@@ -31,7 +32,7 @@ struct Part {
 }
 
 [[nodiscard]] inline Result<Part> parse_part(Bytes bytes) {
-    if (bytes.size() < 2 || bytes[0] != kFormatVersion || Bytes{"GIJCRL"}.find(bytes[1]) == Bytes::npos)
+    if (bytes.size() < 2 || bytes[0] != kFormatVersion || Bytes{"GIJZCRL"}.find(bytes[1]) == Bytes::npos)
         return Error{"the state of the site is corrupt, or was written by a newer release"};
     return Part{static_cast<PartKind>(bytes[1]), bytes.substr(2)};
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "conf/site_name.h"
+#include "replication/sites/compression.h"
 
 namespace keel::sites {
 
@@ -171,8 +172,9 @@ SiteState::Saved Site::save(std::optional<SiteId> joiner) const {
     return [first = std::move(first), chunks](SiteState::PartSink sink) -> Status {
         KEEL_TRY(sink(first));
         for (const auto& [bytes, spilled] : *chunks) {
-            KEEL_TRY(const std::string read, bytes != nullptr ? Result{std::string{}} : spilled->read());
-            KEEL_TRY(sink(make_part(PartKind::journal, bytes != nullptr ? *bytes : read)));
+            KEEL_TRY(const std::string read, bytes != nullptr ? Result{std::string{}} : spilled->read_compressed());
+            KEEL_TRY(
+                sink(bytes != nullptr ? make_part(PartKind::journal, *bytes) : make_part(PartKind::compressed, read)));
         }
         return {};
     };
@@ -187,7 +189,9 @@ Result<std::unique_ptr<Site>> Site::load(std::unique_ptr<Site>& site, Bytes byte
     }
     if (site == nullptr) return Error{"a record of a site precedes the list of sites"};
     if (part.kind == PartKind::joined) site->is_joining_ = false;
-    KEEL_TRY(site->load_records(part.content, part.kind == PartKind::records));
+    const bool is_compressed = part.kind == PartKind::compressed;
+    KEEL_TRY(const std::string expanded, is_compressed ? decompress(part.content) : Result{std::string{}});
+    KEEL_TRY(site->load_records(is_compressed ? expanded : part.content, part.kind == PartKind::records));
     return std::unique_ptr<Site>{};
 }
 

@@ -15,21 +15,28 @@
 
 namespace keel::sites {
 
-LocalSite::LocalSite(const Dependencies& deps, std::function<void()> on_replaced)
-    : deps_(deps), on_replaced_(std::move(on_replaced)) {
+LocalSite::LocalSite(const Dependencies& deps, std::function<void()> on_replaced, std::function<void()> on_read)
+    : deps_(deps), on_replaced_(std::move(on_replaced)), on_read_(std::move(on_read)) {
     deps_.keyspace.shared.state = this;
 }
 
 LocalSite::~LocalSite() { deps_.keyspace.shared = {}; }
 
 Status LocalSite::load(Bytes part) {
+    KEEL_TRY(take(part));
+    if (deps_.role.is_applying) return {};
+    // No background task keeps up with the loading of a file.
+    while (site_ && site_->has_garbage()) site_->collect_garbage();
+    on_read_();
+    return {};
+}
+
+Status LocalSite::take(Bytes part) {
     if (deps_.settings.cluster_enabled)
         return Error{"the data is that of a site, which cluster mode does not support. Run SITE LEAVE on it first"};
     const Site* const before = site_.get();
     KEEL_TRY(std::unique_ptr<Site> old, Site::load(site_, part));
     if (site_.get() != before) note_replaced(std::move(old));
-    // No background task keeps up with an AOF replay.
-    while (site_ && deps_.loading.active() && site_->has_garbage()) site_->collect_garbage();
     return {};
 }
 
@@ -45,7 +52,7 @@ void LocalSite::note_replaced(std::unique_ptr<Site> old) {
 }
 
 Status LocalSite::apply(Bytes part) {
-    KEEL_TRY(load(part));
+    KEEL_TRY(take(part));
     propagate(part);
     return {};
 }

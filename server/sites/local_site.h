@@ -15,8 +15,8 @@ namespace keel::sites {
 
 class LocalSite final : public SiteState {
   public:
-    // `on_replaced`: the Site is another object now, or none.
-    LocalSite(const Dependencies& deps, std::function<void()> on_replaced);
+    // `on_replaced`: the Site is another object now, or none. `on_read`: a part of a file has been loaded; it may block.
+    LocalSite(const Dependencies& deps, std::function<void()> on_replaced, std::function<void()> on_read);
     ~LocalSite();
     LocalSite(const LocalSite&) = delete;
     LocalSite& operator=(const LocalSite&) = delete;
@@ -43,11 +43,13 @@ class LocalSite final : public SiteState {
     [[nodiscard]] bool may_write() const;
 
   private:
+    Status take(Bytes part);
     void propagate(Bytes part);
     void note_replaced(std::unique_ptr<Site> old);
 
     const Dependencies& deps_;
     const std::function<void()> on_replaced_;
+    const std::function<void()> on_read_;
     std::unique_ptr<Site> site_;
     std::vector<Bytes> arguments_;
 };

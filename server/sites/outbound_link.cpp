@@ -4,6 +4,7 @@
 #include "replication/sites/compression.h"
 #include "server/core/scheduler.h"
 #include "server/session/sessions.h"
+#include "server/sites/peer_connection.h"
 
 namespace keel::sites {
 
@@ -16,20 +17,21 @@ std::int64_t OutboundLink::next_work_us(const JournalMark& durable, std::int64_t
     constexpr std::size_t kMaxUnsentBytes = std::size_t{64} << 10;
     const Session* const client = session();
     if (client == nullptr || client->output.bytes() > kMaxUnsentBytes) return kNeverUs;
-    return sender_.has_more(durable) ? std::max(now_us, fetch_retry_us_) : keepalive_us_;
+    return sender_.has_more(durable) && !read_ahead_.is_waiting() ? now_us : keepalive_us_;
 }
 
-void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Bytes complaint, Sender::Fetch fetch) {
+void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Bytes complaint, JournalSpill& spill) {
     constexpr std::int64_t kKeepaliveUs = 250'000;
-    constexpr std::int64_t kFetchRetryUs = 200;
     const std::int64_t now_us = deps_.clock.steady_us();
     Greeting greeting = Greeting::of(site, durable.vector);
     greeting.complaint = complaint;
     std::string frame = greeting.encode();
+    const auto fetch = [&](const Chunk& chunk) { return read_ahead_.fetch(spill, site.journal(), chunk); };
     if (!sender_.append_records(frame, site.journal(), durable, fetch)) {
-        fetch_retry_us_ = now_us + kFetchRetryUs;
+        if (!read_ahead_.error().empty()) return end(kRefusedCode, read_ahead_.error());
         if (now_us < keepalive_us_) return;
     }
+    if (!sender_.has_more(durable)) read_ahead_.clear();
     keepalive_us_ = now_us + kKeepaliveUs;
     Session& client = *session();
     client.reply.bulk(compress(frame));

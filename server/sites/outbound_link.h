@@ -6,6 +6,7 @@
 
 #include "replication/sites/link.h"
 #include "server/sites/dependencies.h"
+#include "server/sites/read_ahead.h"
 
 namespace keel {
 class Session;
@@ -25,7 +26,7 @@ class OutboundLink {
 
     [[nodiscard]] std::int64_t next_work_us(const JournalMark& durable, std::int64_t now_us) const;
     // When next_work_us() has come.
-    void send_frame(const Site& site, const JournalMark& durable, Bytes complaint, Sender::Fetch fetch);
+    void send_frame(const Site& site, const JournalMark& durable, Bytes complaint, JournalSpill& spill);
     // Sends the error, and closes the connection.
     void end(Bytes code, Bytes cause) const;
 
@@ -34,8 +35,8 @@ class OutboundLink {
     const std::uint64_t session_id_;
     const Greeting receiver_;
     Sender sender_;
+    ReadAhead read_ahead_;
     std::int64_t keepalive_us_ = 0;
-    std::int64_t fetch_retry_us_ = 0;
 };
 
 }  // namespace keel::sites

@@ -41,18 +41,18 @@ void SiteLinks::receive(SharedData& data, std::int64_t end_us) {
     }
 }
 
-bool SiteLinks::send(std::int64_t now_us, Sender::Fetch fetch) {
+bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill) {
     bool has_output = durable_.update(site_, now_us);
     outbound_.remove_if([](const OutboundLink& link) { return link.session() == nullptr; });
     for (OutboundLink& link : outbound_) {
         if (link.next_work_us(durable(), now_us) > now_us) continue;
-        send_frame(link, fetch);
+        send_frame(link, spill);
         has_output = true;
     }
     return has_output;
 }
 
-void SiteLinks::send_frame(OutboundLink& link, Sender::Fetch fetch) {
+void SiteLinks::send_frame(OutboundLink& link, JournalSpill& spill) {
     if (const Status valid = check_peer(site_.group(), link.receiver()); !valid)
         return link.end(kRefusedCode, valid.error().text());
     Bytes complaint = durable_.obstacle();
@@ -60,7 +60,7 @@ void SiteLinks::send_frame(OutboundLink& link, Sender::Fetch fetch) {
         if (opposite->sender().site == link.receiver().site) link.skip(opposite->sender().vector);
         if (opposite->state() == LinkState::stopped) complaint = opposite->cause();
     }
-    link.send_frame(site_, durable(), complaint, fetch);
+    link.send_frame(site_, durable(), complaint, spill);
 }
 
 std::int64_t SiteLinks::next_receive_us(std::int64_t now_us) const {

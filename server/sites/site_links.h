@@ -33,7 +33,7 @@ class SiteLinks {
     // Merges records until about `end_us`, with an equal share for each link.
     void receive(SharedData& data, std::int64_t end_us);
     // Returns true if the end of the iteration has something to send.
-    bool send(std::int64_t now_us, Sender::Fetch fetch);
+    bool send(std::int64_t now_us, JournalSpill& spill);
     [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
     [[nodiscard]] std::int64_t next_send_us(std::int64_t now_us) const;
 
@@ -45,7 +45,7 @@ class SiteLinks {
 
   private:
     [[nodiscard]] const InboundLink* inbound_from(const Member& member) const;
-    void send_frame(OutboundLink& link, Sender::Fetch fetch);
+    void send_frame(OutboundLink& link, JournalSpill& spill);
 
     const Dependencies& deps_;
     Site& site_;

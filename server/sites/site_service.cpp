@@ -3,21 +3,27 @@
 
 #include "server/core/loading.h"
 #include "server/core/waiters.h"
+#include "server/sites/journal_spill.h"
 #include "server/storage/command_stream.h"
 
 namespace keel {
 
 SiteService::SiteService(sites::Dependencies deps)
     : deps_(std::move(deps)),
-      site_(deps_,
-            [this] {
-                end_links("the data of the server was replaced");
-                deps_.waiters.cancel_all(WaitReason::sites, Error{"UNBLOCKED the state of the site was replaced"});
-            }),
+      site_(
+          deps_,
+          [this] {
+              end_links("the data of the server was replaced");
+              deps_.waiters.cancel_all(WaitReason::sites, Error{"UNBLOCKED the state of the site was replaced"});
+          },
+          [this] { spill_->keep_up(); }),
+      spill_(std::make_unique<sites::JournalSpill>(deps_, site_)),
       rules_(deps_.context.registry),
       data_(deps_),
-      guard_(deps_, site_, rules_),
+      guard_(deps_, site_, rules_, *spill_),
       recorder_(deps_, site_, rules_) {}
+
+SiteService::~SiteService() = default;
 
 void SiteService::end_links(Bytes cause) {
     if (links_) links_->end_outbound(cause);
@@ -68,8 +74,9 @@ bool SiteService::work() {
             configure_us_ = now_us + kConfigureIntervalUs;
         }
         has_changed = site_.may_write() && write_records(now_us);
-        has_changed = links_->send(now_us, [](const sites::Chunk& chunk) { return chunk.bytes; }) || has_changed;
+        has_changed = links_->send(now_us, *spill_) || has_changed;
     }
+    spill_->work();
     slice_end_us_ = deps_.clock.steady_us();
     return has_changed;
 }

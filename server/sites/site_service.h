@@ -18,9 +18,11 @@ namespace keel {
 class SiteService {
   public:
     explicit SiteService(sites::Dependencies deps);
+    ~SiteService();
 
     [[nodiscard]] const sites::Dependencies& deps() const { return deps_; }
     [[nodiscard]] sites::LocalSite& site() { return site_; }
+    [[nodiscard]] sites::JournalSpill& spill() const { return *spill_; }
     [[nodiscard]] sites::SharedData& data() { return data_; }
     [[nodiscard]] const sites::WriteGuard& guard() const { return guard_; }
     [[nodiscard]] sites::WriteRecorder& recorder() { return recorder_; }
@@ -48,6 +50,7 @@ class SiteService {
 
     const sites::Dependencies deps_;
     sites::LocalSite site_;
+    const std::unique_ptr<sites::JournalSpill> spill_;
     const sites::MergeRules rules_;
     sites::SharedData data_;
     sites::WriteGuard guard_;

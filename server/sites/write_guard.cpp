@@ -6,6 +6,7 @@
 #include "conf/settings/sites.h"
 #include "protocol/base/number.h"
 #include "server/core/role.h"
+#include "server/sites/journal_spill.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
 
@@ -80,7 +81,7 @@ Status WriteGuard::check_write(const Call& call, bool must_finish) const {
 }
 
 Status WriteGuard::check_capacity() const {
-    if (site_->journal().bytes() <= deps_.settings.sites.journal_bytes) return {};
+    if (site_->journal().bytes() <= deps_.settings.sites.journal_bytes) return spill_.check_capacity();
     const Group& group = site_->group();
     const std::int64_t behind_s = std::max<std::int64_t>(ms_of(group.newest()) - ms_of(group.stable()), 0) / 1000;
     return Error{fmt::format("SITEFULL site '{}' is {} s behind", group.slowest().name, behind_s)};

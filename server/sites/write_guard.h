@@ -9,10 +9,12 @@
 
 namespace keel::sites {
 
+class JournalSpill;
+
 class WriteGuard {
   public:
-    WriteGuard(const Dependencies& deps, const LocalSite& site, const MergeRules& rules)
-        : deps_(deps), site_(site), rules_(rules) {}
+    WriteGuard(const Dependencies& deps, const LocalSite& site, const MergeRules& rules, const JournalSpill& spill)
+        : deps_(deps), site_(site), rules_(rules), spill_(spill) {}
 
     // For a simple command: true if it neither writes to a shared key nor can be refused.
     [[nodiscard]] bool admits_at_once(int db, const Call& call) const;
@@ -27,6 +29,7 @@ class WriteGuard {
     const Dependencies& deps_;
     const LocalSite& site_;
     const MergeRules& rules_;
+    const JournalSpill& spill_;
 };
 
 }  // namespace keel::sites

@@ -13,8 +13,8 @@
 #include <optional>
 #include <unordered_map>
 
+#include "persistence/temp_file.h"
 #include "tools/backup/restore/command_keys.h"
-#include "tools/backup/store/temp_file.h"
 
 namespace keel::backup {
 

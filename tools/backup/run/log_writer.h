@@ -11,9 +11,9 @@
 
 #include <functional>
 
+#include "persistence/temp_file.h"
 #include "tools/backup/archive/stream_scanner.h"
 #include "tools/backup/run/sample.h"
-#include "tools/backup/store/temp_file.h"
 
 namespace keel::backup {
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <variant>
 
+#include "persistence/temp_file.h"
 #include "tools/backup/store/key_ring.h"
-#include "tools/backup/store/temp_file.h"
 
 namespace keel::backup {
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/backup/store/temp_file.h"
+#include "persistence/temp_file.h"
 
 namespace keel::backup::s3 {
 

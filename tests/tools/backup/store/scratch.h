@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "tools/backup/store/temp_file.h"
+#include "persistence/temp_file.h"
 
 namespace keel::backup::testing {
 

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A file without a name, which disappears with the process. Objects pass through such files, so that memory does not
-// depend on their size. There is no buffering, and no file position: several threads may read at once.
+// A file without a name, which disappears with the process. There is no buffering, and no file position: several threads
+// and forked children may read at once, also while one thread appends.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <string>
 
 #include "protocol/base/result.h"
 
-namespace keel::backup {
+namespace keel {
 
 using ByteConsumer = std::function<Status(Bytes)>;
 
@@ -36,7 +37,7 @@ class TempFile {
 
     int descriptor_;
     std::string directory_;
-    std::uint64_t size_ = 0;
+    std::atomic<std::uint64_t> size_ = 0;
 };
 
-}  // namespace keel::backup
+}  // namespace keel
