@@ -20,7 +20,7 @@ namespace keel {
 namespace {
 
 template <auto Member>
-constexpr auto kSiteField = field<&Settings::sites, Member>;
+constexpr auto kSiteSetting = field<&Settings::sites, Member>;
 
 constexpr std::size_t kMaxSitePeers = 8;  // a whole group, since the list may include this site
 constexpr std::size_t kMaxSiteAddresses = 16;
@@ -116,26 +116,26 @@ class SitePeerLines final : public Kind {
 }  // namespace
 
 void add_site_rows(Rows& rows) {
-    rows.push_back(string("site-name", kSiteField<&SiteSettings::name>, {},
+    rows.push_back(string("site-name", kSiteSetting<&SiteSettings::name>, {},
                           "Name of this site in an active-active group, the same on a primary and its replicas.")
                        .checked(check_site_name));
     rows.emplace_back("site-peer", std::make_unique<SitePeerLines>(), ParameterFlag::multi_word,
                       "Name of another site, and HOST:PORT of each of its servers. One line per site; a line with "
                       "this site's name is ignored. CONFIG SET replaces the whole list.");
-    rows.push_back(string("site-user", kSiteField<&SiteSettings::user>, ParameterFlag::sensitive,
+    rows.push_back(string("site-user", kSiteSetting<&SiteSettings::user>, ParameterFlag::sensitive,
                           "ACL user for site-auth. If unset, the default user."));
-    rows.push_back(string("site-auth", kSiteField<&SiteSettings::password>, ParameterFlag::sensitive,
+    rows.push_back(string("site-auth", kSiteSetting<&SiteSettings::password>, ParameterFlag::sensitive,
                           "Password with which this server authenticates to other sites."));
-    rows.push_back(memory("site-journal-size", kSiteField<&SiteSettings::journal_bytes>, {1, kMaxLong}, {},
+    rows.push_back(memory("site-journal-size", kSiteSetting<&SiteSettings::journal_bytes>, {1, kMaxLong}, {},
                           "Uncompressed size of the changes kept for other sites at which writes to shared keys get "
                           "SITEFULL."));
-    rows.push_back(memory("site-journal-memory", kSiteField<&SiteSettings::journal_memory_bytes>, {0, kMaxLong}, {},
+    rows.push_back(memory("site-journal-memory", kSiteSetting<&SiteSettings::journal_memory_bytes>, {0, kMaxLong}, {},
                           "Size of the part of the journal that stays in memory. Older changes move to disk."));
-    rows.push_back(integer("site-max-clock-skew", kSiteField<&SiteSettings::max_clock_skew_ms>, {0, kMaxInt}, {},
+    rows.push_back(integer("site-max-clock-skew", kSiteSetting<&SiteSettings::max_clock_skew_ms>, {0, kMaxInt}, {},
                            "Milliseconds by which another site's clock may be ahead before its link stops."));
-    rows.push_back(integer("site-timeout", kSiteField<&SiteSettings::timeout_ms>, {1000, kMaxInt}, {},
+    rows.push_back(integer("site-timeout", kSiteSetting<&SiteSettings::timeout_ms>, {1000, kMaxInt}, {},
                            "Milliseconds without data from another site after which its link reconnects."));
-    rows.push_back(yes_no("site-local-conditions", kSiteField<&SiteSettings::allows_local_conditions>, {},
+    rows.push_back(yes_no("site-local-conditions", kSiteSetting<&SiteSettings::allows_local_conditions>, {},
                           "Allow conditional writes such as SET NX, and WATCH, on shared keys. The condition is "
                           "checked only at this site, so it can succeed at two sites."));
 }

@@ -13,6 +13,7 @@
 #include "conf/settings/memory.h"
 #include "conf/settings/namespaces.h"
 #include "conf/settings/replication.h"
+#include "conf/settings/sites.h"
 #include "conf/settings/snapshot.h"
 #include "conf/settings/stores.h"
 #include "server/acl/users.h"
@@ -89,6 +90,19 @@ profile::Setting compared_namespaces(const NamespaceList& settings) {
     return profile::with_members(profile::Kind::essential, std::move(members));
 }
 
+profile::Setting compared_site_name(const SiteSettings& settings) {
+    return settings.name.empty() ? profile::Setting{} : profile::Setting{.value = {settings.name, 1}};
+}
+
+// Addresses may differ.
+profile::Setting compared_site_peers(const SiteSettings& settings) {
+    profile::Members members;
+    for (const SitePeer& peer : settings.peers) {
+        if (peer.name != settings.name) members[peer.name] = {"yes", 1};
+    }
+    return profile::with_members(profile::Kind::protective, std::move(members));
+}
+
 }  // namespace
 
 void register_compared_settings(SettingsComparison& comparison, const Config& config, const acl::Users& users) {
@@ -107,6 +121,21 @@ void register_compared_settings(SettingsComparison& comparison, const Config& co
                    [&settings, &users] { return compared_user_levels(settings.replication, users); });
     comparison.add("backing-store", [&settings] { return compared_stores(settings.stores); });
     comparison.add("namespace", [&settings] { return compared_namespaces(settings.namespaces); });
+}
+
+// None is essential: a new primary that lacks one keeps its changes in the journal until it is corrected.
+void register_compared_site_settings(SettingsComparison& comparison, const SiteSettings& settings,
+                                     const bool& is_in_group) {
+    const auto add = [&](std::string name, profile::Setting (*read)(const SiteSettings&)) {
+        comparison.add(std::move(name), [&settings, &is_in_group, read] {
+            return is_in_group ? std::optional{read(settings)} : std::nullopt;
+        });
+    };
+    add("site-name", compared_site_name);
+    add("site-peer", compared_site_peers);
+    add("site-auth", [](const SiteSettings& site) { return profile::yes_or_no(!site.password.empty()); });
+    add("site-local-conditions",
+        [](const SiteSettings& site) { return profile::yes_or_no(site.allows_local_conditions); });
 }
 
 }  // namespace keel

@@ -429,6 +429,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     apply_store_settings();
     apply_namespace_settings();
     register_compared_settings(settings_comparison, config, users);
+    register_compared_site_settings(settings_comparison, settings.sites, shares_keys);
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
     clients.oversized().set_baseline(facts.memory_at_start);

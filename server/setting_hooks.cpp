@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "conf/checks.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
@@ -240,8 +241,10 @@ void follow_settings(Server& server) {
         KEEL_TRY(check_new_feeds(server));
         return check_namespace_settings(server.settings, server.role.is_replica);
     });
+    server.config.on_change({"site-name", "site-peer"}, [&server] { return checks::sites_outside_cluster(server.settings); });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
+        if (server.shares_keys) return Error{"a site needs its AOF. Run SITE LEAVE first"};
         KEEL_TRY(check_namespace_settings(server.settings, server.role.is_replica));
         KEEL_TRY(check_store_settings(server));
         server.append_log.stop();

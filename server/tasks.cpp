@@ -220,6 +220,8 @@ void schedule_periodic_tasks(Server& server) {
         server.snapshots.cron();
         server.append_log.cron();
         server.compaction.look();
+        if (const sites::Site* const site = server.sites->site().get())
+            server.sites->forecast().sample(server.clock.steady_us(), site->journal().bytes());
     });
     scheduler.add_periodic([&server] { server.replicator.cron(); });
     scheduler.add_periodic([&server] { server.failover.cron(); });

@@ -13,6 +13,7 @@
 #include "server/http/json_writer.h"
 #include "server/info/info.h"
 #include "server/info/sections.h"
+#include "server/info/site_report.h"
 #include "server/process/version.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
@@ -138,6 +139,32 @@ void write_store_rows(const Server& server, JsonWriter& json) {
     }
 }
 
+void write_site_link_rows(const SiteReport& report, JsonWriter& json) {
+    for (const SiteReport::Peer& peer : report.peers) {
+        json.object([&] {
+            json.member("name", peer.name);
+            json.member("link", peer.link);
+            json.member("lag_ms", peer.lag_ms);
+            json.member("received_bytes", peer.received_bytes);
+        });
+    }
+}
+
+void write_site(const SiteReport& report, JsonWriter& json) {
+    if (!report.is_in_group()) return json.null();
+    json.object([&] {
+        json.member("name", report.name);
+        json.member("state", report.state);
+        json.member("bytes", report.journal_bytes);
+        json.member("max_bytes", report.max_journal_bytes);
+        json.member("memory_bytes", report.memory_bytes);
+        json.member("disk_bytes", report.disk_bytes);
+        json.member("full_in_s", report.full_in_s);
+        json.member("conflicts", report.conflicts);
+        if (report.needs_links) json.key("links").array([&] { write_site_link_rows(report, json); });
+    });
+}
+
 // The histogram of all commands together: [upper bound in microseconds, calls].
 void write_latency(const Server& server, JsonWriter& json) {
     if (!server.settings.latency.tracking) return json.null();
@@ -238,6 +265,7 @@ std::string dashboard_status(const Server& server, const acl::User& user) {
         write_search(server, json.key("search"));
         write_tier(server, json.key("tier"));
         json.key("stores").array([&] { write_store_rows(server, json); });
+        write_site(site_report(server), json.key("site"));
         write_latency(server, json.key("latency"));
         json.key("problems").array([&] { write_problems(server, json); });
         write_primary(server, json.key("primary"));

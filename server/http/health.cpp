@@ -17,6 +17,7 @@
 #include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
+#include "server/http/site_problems.h"
 #include "server/info/info.h"
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
@@ -399,6 +400,7 @@ std::vector<Problem> current_problems(const Server& server) {
         check_persistence(server, problems);
         if (reports_as_replica(server)) check_primary_link(node.link(), problems);
         check_replicas(server, problems);
+        add_site_problems(server, problems);
         check_compared_settings(server, problems);
         if (node.voters().active()) check_voters(node.voters(), problems);
         if (server.cluster) check_cluster(*server.cluster, problems);

@@ -38,6 +38,7 @@ constexpr Section kSections[] = {
     {"stats", "Stats", Shown::usually, info::stats, true},
     {"replication", "Replication", Shown::usually, info::replication},
     {"consistency", "Consistency", Shown::if_all, info::consistency},
+    {"sites", "Sites", Shown::if_all, info::site_group},
     {"settings", "Settings", Shown::if_all, info::compared_settings},
     {"cpu", "CPU", Shown::usually, info::cpu, true},
     {"sentinel", "Sentinel", Shown::usually, info::sentinel, true},

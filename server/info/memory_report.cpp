@@ -6,6 +6,7 @@
 #include "datatypes/encodings/used_memory.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
+#include "server/info/site_report.h"
 #include "server/metrics/info_text.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
@@ -51,8 +52,9 @@ MemoryReport memory_report(const Server& server) {
     out.stored_stream = server.replicator.node().link().stored_bytes();
     out.read_views = server.keyspace.views.extra_bytes();
     if (server.cluster) out.cluster_links = server.cluster->links().memory_bytes();
+    out.site_journal = site_report(server).memory_bytes;
     out.overhead = out.startup + out.clients_normal + out.clients_replica + out.log + out.backlog + out.stored_stream +
-                   out.cluster_links + out.read_views + server.keyspace.ages.reuse.memory_bytes();
+                   out.cluster_links + out.site_journal + out.read_views + server.keyspace.ages.reuse.memory_bytes();
     out.overhead -= std::min(sliced_bytes, out.read_views);
     for (int i = 0; i < server.keyspace.count(); ++i) {
         const Database& db = server.keyspace.db(i);

@@ -78,6 +78,7 @@ void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, std::
     out.field("mem_cluster_slot_migration_input_buffer", 0);
     out.field("mem_cluster_slot_migration_input_buffer_peak", 0);
     out.field("mem_aof_buffer", report.log);
+    out.field("mem_site_journal", report.site_journal);
 }
 
 void write_referenced_output(const ClientSet& clients, MetricSink& out) {

@@ -24,6 +24,7 @@ void threads(const Server& server, MetricSink& out);
 void stats(const Server& server, MetricSink& out);
 void replication(const Server& server, MetricSink& out);
 void consistency(const Server& server, MetricSink& out);
+void site_group(const Server& server, MetricSink& out);
 void compared_settings(const Server& server, MetricSink& out);
 void cpu(const Server& server, MetricSink& out);
 void sentinel(const Server& server, MetricSink& out);

@@ -16,6 +16,7 @@
 #include "server/metrics/catalog/prometheus.h"
 #include "server/metrics/catalog/replication.h"
 #include "server/metrics/catalog/search.h"
+#include "server/metrics/catalog/sites.h"
 #include "server/metrics/catalog/stats.h"
 #include "server/metrics/catalog/stores.h"
 #include "server/metrics/catalog/tier.h"
@@ -38,6 +39,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"### On a replica", "", catalog::kOnAReplica},
     {"### With voters", "", catalog::kWithVoters},
     {"## consistency", "See [Consistency levels](../guides/consistency.md).", catalog::kConsistency},
+    {"## sites", "See [Active-active](../guides/active-active.md).", catalog::kSites},
     {"## settings", "See [Settings that must match](../guides/matching-settings.md).", catalog::kComparedSettings},
     {"## cpu", "", catalog::kCpu},
     {"## sentinel", "", catalog::kSentinel},

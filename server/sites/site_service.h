@@ -8,6 +8,7 @@
 
 #include <optional>
 
+#include "server/sites/growth_forecast.h"
 #include "server/sites/local_site.h"
 #include "server/sites/site_links.h"
 #include "server/sites/write_guard.h"
@@ -33,6 +34,7 @@ class SiteService {
 
     // Of another site of the group.
     [[nodiscard]] sites::PeerStatus status_of(const sites::Member& member) const;
+    [[nodiscard]] sites::GrowthForecast& forecast() { return forecast_; }
 
     // False if the next two need not be called.
     [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
@@ -56,6 +58,7 @@ class SiteService {
     sites::WriteGuard guard_;
     sites::WriteRecorder recorder_;
     std::optional<sites::SiteLinks> links_;
+    sites::GrowthForecast forecast_;
     std::int64_t heartbeat_us_ = 0;  // of the last one
     std::int64_t configure_us_ = 0;  // when the links are next compared with the settings
     std::int64_t expiry_retry_us_ = 0;

@@ -15,6 +15,7 @@ import {Poller} from "./poller.js";
 import {showProblems} from "./problems.js";
 import {Replication} from "./replication.js";
 import {Search} from "./search.js";
+import {Sites} from "./sites.js";
 import {SlotMap} from "./slots.js";
 import {Stores} from "./stores.js";
 import {showSummary} from "./summary.js";
@@ -28,6 +29,7 @@ const activity = new Activity();
 const namespaces = new Namespaces();
 const replication = new Replication();
 const search = new Search();
+const sites = new Sites();
 const slotMap = new SlotMap();
 const stores = new Stores();
 const tiers = new Tiers();
@@ -63,6 +65,7 @@ function onStatus(status) {
     tiers.update(status);
     stores.update(status);
     replication.update(status);
+    sites.update(status);
     tablesPoller.start();
 }
 

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/http/site_problems.h"
+
+#include <fmt/core.h>
+
+#include "server/info/site_report.h"
+#include "server/server.h"
+
+namespace keel {
+
+namespace {
+
+constexpr std::int64_t kMaxHealthySiteLagMs = 30'000;
+
+void check_site_link(const SiteReport::Peer& peer, std::vector<Problem>& out) {
+    if (peer.link == "stopped")
+        out.push_back({"site_link_stopped", "critical",
+                       fmt::format("The link with site '{}' is stopped: {}.", peer.name, peer.cause),
+                       "The link resumes once the cause is fixed. Until then, the sites' data differs."});
+    else if (peer.link == "down")
+        out.push_back({"site_link_down", "warning",
+                       fmt::format("The link with site '{}' is down: {}.", peer.name, peer.cause),
+                       "Check that site, the network, site-peer and site-auth. Remove a lost site with SITE FORGET."});
+    else if (peer.lag_ms > kMaxHealthySiteLagMs)
+        out.push_back({"site_lagging", "warning",
+                       fmt::format("Site '{}' is {} seconds behind.", peer.name, peer.lag_ms / 1000),
+                       "Unless it is catching up after an outage, check its CPU, its disk and the network."});
+}
+
+// The journal also grows at the start of a burst of writes, so the forecast counts only while a site is behind.
+void check_site_journal(const SiteReport& report, std::vector<Problem>& out) {
+    constexpr std::int64_t kWarningSeconds = std::int64_t{4} * 3600;
+    constexpr Bytes kRemedy = "Reconnect the site that is behind, raise site-journal-size, or use SITE FORGET.";
+    if (report.full_in_s == 0)
+        out.push_back(
+            {"site_journal_full", "critical", "The journal is full, so writes to shared keys get SITEFULL.", kRemedy});
+    else if (report.full_in_s > 0 && report.full_in_s < kWarningSeconds && report.stable_age_ms > kMaxHealthySiteLagMs)
+        out.push_back({"site_journal_filling", "warning",
+                       fmt::format("The journal will be full within {} min.", report.full_in_s / 60 + 1), kRemedy});
+}
+
+}  // namespace
+
+void add_site_problems(const Server& server, std::vector<Problem>& out) {
+    const SiteReport report = site_report(server);
+    if (report.has_spill_error)
+        out.push_back({"site_journal_disk_failed", "critical", "The journal's files cannot be written or read.",
+                       "See the log for the error. Free disk space or repair the disk."});
+    if (report.state == "joining" && !server.role.is_replica)
+        out.push_back({"site_joining", "warning", "SITE JOIN has not completed. Requests for shared keys get LOADING.",
+                       "Wait. If the command has failed, run it again."});
+    if (!report.needs_links) return;
+    for (const SiteReport::Peer& peer : report.peers) check_site_link(peer, out);
+    check_site_journal(report, out);
+}
+
+}  // namespace keel

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/info/site_report.h"
+
+#include <algorithm>
+
+#include "conf/settings/sites.h"
+#include "server/server.h"
+#include "server/sites/site_service.h"
+
+namespace keel {
+
+namespace {
+
+Bytes site_link_name(sites::LinkState state) {
+    if (state == sites::LinkState::up) return "up";
+    return state == sites::LinkState::down ? "down" : "stopped";
+}
+
+std::vector<SiteReport::Peer> site_peers(const SiteService& service, const sites::Group& group) {
+    std::vector<SiteReport::Peer> peers;
+    for (const sites::Member& member : group.members()) {
+        if (!member.is_active() || member.id == group.self().id) continue;
+        const sites::PeerStatus status = service.status_of(member);
+        peers.push_back(
+            {member.name, site_link_name(status.state), status.cause, status.lag_ms, status.received_bytes});
+    }
+    return peers;
+}
+
+std::int64_t seconds_until_full(const SiteReport& report, const sites::GrowthForecast& forecast) {
+    if (report.journal_bytes > report.max_journal_bytes) return 0;
+    if (report.unstable_keys == 0) return -1;  // the journal has only heartbeats
+    return forecast.seconds_to_grow_by(report.max_journal_bytes - report.journal_bytes).value_or(-1);
+}
+
+}  // namespace
+
+SiteReport site_report(const Server& server) {
+    SiteService& service = *server.sites;
+    SiteReport report;
+    report.name = server.settings.sites.name;
+    report.max_journal_bytes = server.settings.sites.journal_bytes;
+    const sites::Site* const site = service.site().get();
+    if (site == nullptr) return report;
+
+    const sites::Group& group = site->group();
+    report.name = group.self().name;
+    report.state = site->is_joining() ? "joining" : "active";
+    report.needs_links = !server.role.is_replica && !site->is_joining() && !server.loading.active();
+    report.peers = site_peers(service, group);
+    report.journal_bytes = site->journal().bytes();
+    report.memory_bytes = site->journal().memory_bytes();
+    report.unstable_keys = site->history().key_count();
+    report.full_in_s = seconds_until_full(report, service.forecast());
+    report.stable_age_ms = std::max<std::int64_t>(server.clock.wall_ms() - sites::ms_of(group.stable()), 0);
+    report.conflicts = site->conflicts().total();
+    return report;
+}
+
+}  // namespace keel

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The state of active-active at one moment, for INFO sites, the dashboard and the list of problems.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "protocol/base/bytes.h"
+
+namespace keel {
+
+struct Server;
+
+struct SiteReport {
+    struct Peer {
+        std::string name;
+        Bytes link;         // "up", "down" or "stopped"
+        std::string cause;  // may contain any text of the other site
+        std::int64_t lag_ms = 0;
+        std::uint64_t received_bytes = 0;
+    };
+
+    [[nodiscard]] bool is_in_group() const { return state != "none"; }
+
+    std::string name;
+    Bytes state = "none";      // or "joining" or "active"
+    bool needs_links = false;  // false on a replica and during a join, where all links are down
+    std::vector<Peer> peers;   // the other active sites
+    std::uint64_t journal_bytes = 0;
+    std::uint64_t max_journal_bytes = 0;
+    std::uint64_t memory_bytes = 0;
+    std::uint64_t disk_bytes = 0;
+    std::uint64_t unstable_keys = 0;
+    std::int64_t full_in_s = -1;  // 0: writes get SITEFULL. -1: the journal is not growing
+    std::int64_t stable_age_ms = 0;
+    std::uint64_t conflicts = 0;
+    bool has_spill_error = false;
+};
+
+[[nodiscard]] SiteReport site_report(const Server& server);
+
+}  // namespace keel
