@@ -44,7 +44,8 @@ void check_site_journal(const SiteReport& report, std::vector<Problem>& out) {
 void add_site_problems(const Server& server, std::vector<Problem>& out) {
     const SiteReport report = site_report(server);
     if (report.has_spill_error)
-        out.push_back({"site_journal_disk_failed", "critical", "The journal's files cannot be written or read.",
+        out.push_back({"site_journal_disk_failed", "critical",
+                       "The journal cannot move to disk. Writes to shared keys may get SITEFULL.",
                        "See the log for the error. Free disk space or repair the disk."});
     if (report.state == "joining" && !server.role.is_replica)
         out.push_back({"site_joining", "warning", "SITE JOIN has not completed. Requests for shared keys get LOADING.",

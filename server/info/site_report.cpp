@@ -5,6 +5,7 @@
 
 #include "conf/settings/sites.h"
 #include "server/server.h"
+#include "server/sites/journal_spill.h"
 #include "server/sites/site_service.h"
 
 namespace keel {
@@ -50,6 +51,8 @@ SiteReport site_report(const Server& server) {
     report.peers = site_peers(service, group);
     report.journal_bytes = site->journal().bytes();
     report.memory_bytes = site->journal().memory_bytes();
+    report.disk_bytes = service.spill().disk_bytes();
+    report.has_spill_error = !service.spill().last_error().empty();
     report.unstable_keys = site->history().key_count();
     report.full_in_s = seconds_until_full(report, service.forecast());
     report.stable_age_ms = std::max<std::int64_t>(server.clock.wall_ms() - sites::ms_of(group.stable()), 0);

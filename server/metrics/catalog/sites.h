@@ -22,7 +22,7 @@ inline constexpr Metric kSites[] = {
     describe("Space that the journal takes in memory and on disk"),
     gauge("site_journal_memory_bytes", "keel_site_journal_memory_bytes"),
     gauge("site_journal_disk_bytes", "keel_site_journal_disk_bytes"),
-    describe("`ok` (1), or `err` (0) while the journal's files cannot be written or read. The log has the error"),
+    describe("`ok` (1), or `err` (0) while the journal's files cannot be written. The log has the error"),
     gauge("site_journal_disk_status", "keel_site_journal_disk_ok"),
     describe("Keys with changes that some site has not acknowledged. Their timestamps stay in memory"),
     gauge("site_journal_keys", "keel_site_journal_keys"),
