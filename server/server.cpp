@@ -143,6 +143,7 @@ std::unique_ptr<SiteService> make_sites(Server& server) {
         return server.tier ? server.tier->run(cx, call) : call.command->run(cx);
     };
     return std::make_unique<SiteService>(sites::Dependencies{server.replication_deps, server.lazy_free,
+                                                             server.memory_limit, server.source.forkless(),
                                                              server.dispatcher.context(), run_handler,
                                                              [&server] { update_loads_keys(server); }});
 }

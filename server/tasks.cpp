@@ -131,7 +131,7 @@ void schedule_background_tasks(Server& server) {
         [&server] {
             bool has_changed = server.stores && server.stores->work();
             if (server.namespace_limits && server.namespace_limits->work()) has_changed = true;
-            if (server.sites->is_active() && server.sites->work()) has_changed = true;
+            if (server.sites->has_work() && server.sites->work()) has_changed = true;
             if (server.tier) {
                 server.tier->work();
                 server.key_gate.work();
@@ -146,7 +146,7 @@ void schedule_background_tasks(Server& server) {
             if (server.namespace_limits) next_us = std::min(next_us, server.namespace_limits->next_work_us(now_us));
             if (server.stores) next_us = std::min(next_us, server.stores->next_work_us(now_us));
             if (server.search->has_work()) next_us = std::min(next_us, server.search->next_work_us(now_us));
-            if (server.sites->is_active()) next_us = std::min(next_us, server.sites->next_work_us(now_us));
+            if (server.sites->has_work()) next_us = std::min(next_us, server.sites->next_work_us(now_us));
             if (!server.tier) return next_us;
             return server.key_gate.has_work() ? now_us : std::min(next_us, server.tier->next_work_us(now_us));
         });

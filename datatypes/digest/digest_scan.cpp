@@ -32,9 +32,9 @@ std::size_t prefetch_cost(cold::View value) { return value.is_large() ? kPrefetc
 DigestScan::DatabaseScan::DatabaseScan(DigestScan& parent, Database& db)
     : owner(parent), index(db.index()), scan(db, *this) {}
 
-DigestScan::PinnedKey::PinnedKey(const DatabaseScan& from, const Entry& entry, std::uint64_t name_hash, HashChain chain)
+DigestScan::PinnedKey::PinnedKey(const Source& from, const Entry& entry, std::uint64_t name_hash, HashChain chain)
     : owner_(from.owner), db_(from.index), name_(entry.key()), name_hash_(name_hash), chain_(chain) {
-    pin(from.scan.views(), entry.value());
+    pin(from.views, entry.value());
 }
 
 void DigestScan::PinnedKey::step() {
@@ -58,11 +58,17 @@ void DigestScan::PinnedKey::finish() {
     owner_.pinned_.erase(position);
 }
 
-DigestScan::DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink)
-    : keyspace_(keyspace), salt_(salt), sink_(sink) {
-    for (int db = 0; db < keyspace.count(); ++db) {
+DigestScan::DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink, Scope scope)
+    : keyspace_(keyspace), salt_(salt), sink_(sink), scope_(scope) {
+    for (int db = 0; db < (scope == Scope::all ? keyspace.count() : 1); ++db) {
         if (keyspace.db(db).size() != 0) scans_.emplace_back(*this, keyspace.db(db));
     }
+}
+
+DigestScan::DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink, int db,
+                       std::span<const Entry* const> entries)
+    : keyspace_(keyspace), salt_(salt), sink_(sink) {
+    visit({*this, db, keyspace.db(db).read_views()}, entries);
 }
 
 bool DigestScan::step() {
@@ -99,9 +105,10 @@ void DigestScan::step_cold() {
     cold_.pop_front();
 }
 
-void DigestScan::visit(const DatabaseScan& from, std::span<const Entry* const> entries) {
+void DigestScan::visit(const Source& from, std::span<const Entry* const> entries) {
     std::size_t budget_bytes = kMaxVisitBytes;
     for (const Entry* const entry : entries) {
+        if (scope_ == Scope::shared && !keyspace_.shared.has_prefix(entry->key())) continue;
         const std::uint64_t name_hash = salted_name_hash(salt_, from.index, entry->key());
         if (!sink_.selects(name_hash)) continue;
         HashChain chain{name_hash};

@@ -32,8 +32,13 @@ class Keyspace;
 
 class DigestScan {
   public:
+    enum class Scope : std::uint8_t { all, shared };  // shared: with other sites
+
     // The moment is now, which must not be in the middle of a write.
-    DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink);
+    DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink, Scope scope = Scope::all);
+    // Only these entries of one database. Small ones reach the sink at once.
+    DigestScan(Keyspace& keyspace, std::uint64_t salt, KeyDigestSink& sink, int db,
+               std::span<const Entry* const> entries);
     DigestScan(const DigestScan&) = delete;
     DigestScan& operator=(const DigestScan&) = delete;
 
@@ -43,9 +48,17 @@ class DigestScan {
     [[nodiscard]] bool awaits_disk() const { return awaits_disk_; }
 
   private:
+    struct Source {
+        DigestScan& owner;
+        int index;  // of the database
+        const std::shared_ptr<ReadViews>& views;
+    };
+
     struct DatabaseScan final : PointInTimeScan::Visitor {
         DatabaseScan(DigestScan& parent, Database& db);
-        void visit(std::span<const Entry* const> entries) override { owner.visit(*this, entries); }
+        void visit(std::span<const Entry* const> entries) override {
+            owner.visit({owner, index, scan.views()}, entries);
+        }
 
         DigestScan& owner;
         const int index;  // at the moment: SWAPDB may change the database's own
@@ -55,7 +68,7 @@ class DigestScan {
     // Removes itself from pinned_ when its digest is complete.
     class PinnedKey final : public ValuePin {
       public:
-        PinnedKey(const DatabaseScan& from, const Entry& entry, std::uint64_t name_hash, HashChain chain);
+        PinnedKey(const Source& from, const Entry& entry, std::uint64_t name_hash, HashChain chain);
         void step();
         void hurry() override;
         void finish() override;
@@ -84,12 +97,13 @@ class DigestScan {
         Steps steps{};  // of `loaded`
     };
 
-    void visit(const DatabaseScan& from, std::span<const Entry* const> entries);
+    void visit(const Source& from, std::span<const Entry* const> entries);
     void step_cold();
 
     Keyspace& keyspace_;
     const std::uint64_t salt_;
     KeyDigestSink& sink_;
+    const Scope scope_ = Scope::all;
     std::list<DatabaseScan> scans_;  // unfinished ones
     std::list<PinnedKey> pinned_;
     std::deque<ColdKey> cold_;

@@ -5,8 +5,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
-#include <deque>
 #include <mutex>
 #include <utility>
 
@@ -21,6 +19,7 @@
 #include "server/cluster/dependencies.h"
 #include "server/cluster/slot_keys.h"
 #include "server/net/outgoing_link.h"
+#include "server/storage/chunk_queue.h"
 #include "server/storage/snapshot_task.h"
 
 namespace keel {
@@ -29,56 +28,19 @@ namespace {
 constexpr std::size_t kMaxUnsentBytes = std::size_t{128} * 1024;
 }  // namespace
 
-class SlotSender::ChunkQueue {
+class SlotSender::ChunkQueue : public SnapshotChunkQueue {
   public:
-    // Blocks while the queue is full.
-    Status push(std::string chunk) {
-        constexpr std::size_t kMaxChunks = 32;
-        memory_bytes_ += chunk.capacity();
-        std::unique_lock lock{mutex_};
-        has_room_.wait(lock, [this] { return is_closed_ || chunks_.size() < kMaxChunks; });
-        if (is_closed_) return Error{"the migration has ended"};
-        chunks_.push_back(std::move(chunk));
-        return {};
-    }
-    // Empty if there is none.
-    std::string pop() {
-        constexpr std::size_t kRefillChunks = 16;
-        const std::scoped_lock lock{mutex_};
-        if (chunks_.empty()) return {};
-        std::string chunk = std::move(chunks_.front());
-        chunks_.pop_front();
-        memory_bytes_ -= chunk.capacity();
-        if (chunks_.size() == kRefillChunks) has_room_.notify_one();
-        return chunk;
-    }
-    void close(std::string error = {}) {
-        const std::scoped_lock lock{mutex_};
-        is_closed_ = true;
-        error_ = std::move(error);
-        has_room_.notify_one();
-    }
-    [[nodiscard]] std::uint64_t memory_bytes() const { return memory_bytes_; }
     void add_module_type(Bytes name) {
-        const std::scoped_lock lock{mutex_};
+        const std::scoped_lock lock{types_mutex_};
         module_types_.emplace(name);
     }
     std::set<std::string> take_module_types() {
-        const std::scoped_lock lock{mutex_};
+        const std::scoped_lock lock{types_mutex_};
         return std::exchange(module_types_, {});
-    }
-    std::string error() {
-        const std::scoped_lock lock{mutex_};
-        return error_;
     }
 
   private:
-    std::mutex mutex_;
-    std::condition_variable has_room_;
-    std::deque<std::string> chunks_;
-    std::atomic<std::uint64_t> memory_bytes_ = 0;
-    bool is_closed_ = false;
-    std::string error_;
+    std::mutex types_mutex_;
     std::set<std::string> module_types_;
 };
 

@@ -12,12 +12,16 @@ namespace keel {
 
 struct Call;
 struct Context;
+class ForklessSource;
 class LazyFree;
+class MemoryLimit;
 
 namespace sites {
 
 struct Dependencies : ReplicationDependencies {
     LazyFree& lazy_free;
+    MemoryLimit& memory_limit;
+    ForklessSource& forkless;
     const Context& context;                                    // of the dispatcher, to be copied
     std::function<Status(Context&, const Call&)> run_handler;  // with its cold values loaded
     std::function<void()> on_prefixes_changed;

@@ -6,6 +6,7 @@
 #include "server/sites/handlers.h"
 #include "server/sites/shareable.h"
 #include "server/sites/site_service.h"
+#include "server/sites/site_tasks.h"
 
 namespace keel::sites {
 
@@ -46,7 +47,9 @@ Status site_forget(SiteService& service, Context& cx) {
 // SITE LEAVE
 Status site_leave(SiteService& service, Context& cx) {
     if (service.deps().role.is_replica) return errors::kReadOnly;
-    if (service.site().get() == nullptr) return kNotInGroup;
+    const bool has_join = service.tasks().has_join();
+    service.tasks().cancel_all("cancelled by SITE LEAVE");
+    if (service.site().get() == nullptr) return has_join ? (cx.reply().ok(), Status{}) : Status{kNotInGroup};
     const std::string name = service.site()->group().self().name;
     KEEL_TRY(with_code("ERR ", service.site().apply(make_part(PartKind::leave))));
     log_notice("Left the group of sites; the shared keys are now local. Run SITE FORGET {} at another site", name);

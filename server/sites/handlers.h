@@ -26,6 +26,22 @@ Status site_create(SiteService& service, Context& cx);
 Status site_forget(SiteService& service, Context& cx);
 Status site_leave(SiteService& service, Context& cx);
 
+// join_command.cpp
+Status site_join(SiteService& service, Context& cx);
+
+// sponsor_commands.cpp
+Status sitelink_group(SiteService& service, Context& cx);
+Status sitelink_admit(SiteService& service, Context& cx);
+Status sitelink_copy(SiteService& service, Context& cx);
+
+// verify_command.cpp
+Status site_verify(SiteService& service, Context& cx);
+
+// digest_commands.cpp
+Status site_digest(SiteService& service, Context& cx);
+Status sitelink_keys(SiteService& service, Context& cx);
+Status sitelink_digests(SiteService& service, Context& cx);
+
 // record_commands.cpp
 Status site_wait(SiteService& service, Context& cx);
 Status site_conflicts(SiteService& service, Context& cx);

@@ -29,6 +29,8 @@ class PeerConnection {
     // Whether receive() has something new to look at.
     [[nodiscard]] bool has_input() const { return has_input_; }
     [[nodiscard]] std::int64_t timeout_us() const;
+    // For a request after a pause.
+    void restart_timeout(std::int64_t now_us) { progress_us_ = now_us; }
 
   private:
     [[nodiscard]] Status check_alive(std::int64_t now_us) const;

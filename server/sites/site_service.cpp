@@ -4,6 +4,7 @@
 #include "server/core/loading.h"
 #include "server/core/waiters.h"
 #include "server/sites/journal_spill.h"
+#include "server/sites/site_tasks.h"
 #include "server/storage/command_stream.h"
 
 namespace keel {
@@ -14,6 +15,7 @@ SiteService::SiteService(sites::Dependencies deps)
           deps_,
           [this] {
               end_links("the data of the server was replaced");
+              if (tasks_) tasks_->cancel_all("the state of the site was replaced");
               deps_.waiters.cancel_all(WaitReason::sites, Error{"UNBLOCKED the state of the site was replaced"});
           },
           [this] { spill_->keep_up(); }),
@@ -57,7 +59,24 @@ sites::PeerStatus SiteService::status_of(const sites::Member& member) const {
     return status;
 }
 
+sites::SiteTasks& SiteService::tasks() {
+    if (!tasks_) tasks_ = std::make_unique<sites::SiteTasks>(deps_);
+    return *tasks_;
+}
+
 bool SiteService::work() {
+    const bool has_changed = is_active() && work_on_site();
+    if (!tasks_) return has_changed;
+    tasks_->work();
+    if (tasks_->empty()) tasks_.reset();
+    return true;
+}
+
+std::int64_t SiteService::next_work_us(std::int64_t now_us) const {
+    return std::min(is_active() ? next_site_work_us(now_us) : kNeverUs, tasks_ ? tasks_->next_work_us() : kNeverUs);
+}
+
+bool SiteService::work_on_site() {
     constexpr std::int64_t kConfigureIntervalUs = 100'000;
     constexpr std::int64_t kMinSliceUs = 500;
     constexpr std::int64_t kMaxSliceUs = 2000;
@@ -130,7 +149,7 @@ std::int64_t SiteService::next_heartbeat_us() const {
     return heartbeat_us_ + (site_->has_recent_changes() || first_expired() != nullptr ? 100'000 : 1'000'000);
 }
 
-std::int64_t SiteService::next_work_us(std::int64_t now_us) const {
+std::int64_t SiteService::next_site_work_us(std::int64_t now_us) const {
     if (site_->has_garbage()) return now_us;
     if (!links_) return kNeverUs;
     const std::int64_t send_us = links_->next_send_us(now_us);

@@ -16,6 +16,10 @@
 
 namespace keel {
 
+namespace sites {
+class SiteTasks;
+}
+
 class SiteService {
   public:
     explicit SiteService(sites::Dependencies deps);
@@ -27,6 +31,7 @@ class SiteService {
     [[nodiscard]] sites::SharedData& data() { return data_; }
     [[nodiscard]] const sites::WriteGuard& guard() const { return guard_; }
     [[nodiscard]] sites::WriteRecorder& recorder() { return recorder_; }
+    [[nodiscard]] sites::SiteTasks& tasks();
     // Null unless this server is the working primary of a site.
     [[nodiscard]] sites::SiteLinks* links() { return links_ ? &*links_ : nullptr; }
     // The same, or why not.
@@ -36,13 +41,19 @@ class SiteService {
     [[nodiscard]] sites::PeerStatus status_of(const sites::Member& member) const;
     [[nodiscard]] sites::GrowthForecast& forecast() { return forecast_; }
 
-    // False if the next two need not be called.
     [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
+    // False if the next two need not be called.
+    [[nodiscard]] bool has_work() const { return is_active() || tasks_ != nullptr; }
     // A background task of the Scheduler.
     bool work();
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
 
+    // Of the last SITE JOIN, if the sponsor may have admitted it without a reply; otherwise 0.
+    sites::SiteId unanswered_join_id = 0;
+
   private:
+    bool work_on_site();
+    [[nodiscard]] std::int64_t next_site_work_us(std::int64_t now_us) const;
     void end_links(Bytes cause);
     bool write_records(std::int64_t now_us);
     void expire_keys(std::int64_t end_us);
@@ -58,6 +69,7 @@ class SiteService {
     sites::WriteGuard guard_;
     sites::WriteRecorder recorder_;
     std::optional<sites::SiteLinks> links_;
+    std::unique_ptr<sites::SiteTasks> tasks_;  // null while there are none
     sites::GrowthForecast forecast_;
     std::int64_t heartbeat_us_ = 0;  // of the last one
     std::int64_t configure_us_ = 0;  // when the links are next compared with the settings

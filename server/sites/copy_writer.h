@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The copy from which a new site starts: a sequence of RESP commands, cut into compressed frames at any byte.
+//
+//     PART joining | PART journal ... | the shared keys, as by rdb::write_commands | PART joined
+//
+// Local keys, functions and indexes are not in it. Not here: reading it (copy_loader.h).
+#pragma once
+
+#include "persistence/rdb/snapshot_stream.h"
+#include "server/storage/chunk_queue.h"
+
+namespace keel::sites {
+
+inline constexpr Bytes kPartCommand = "PART";
+
+// On the thread of the snapshot. `state` and `snapshot` are of the same moment.
+Status write_copy(const SiteState::Saved& state, const SharedKeys& shared, rdb::SnapshotStream& snapshot,
+                  SnapshotChunkQueue& frames);
+
+}  // namespace keel::sites
