@@ -16,14 +16,14 @@ groups:
 
       # These last a few seconds in a failover or a restart.
       - alert: KeelCriticalProblem
-        expr: keel_problem{severity="critical", problem!~"store_(down|fenced|rejected)"} == 1
+        expr: keel_problem{severity="critical", problem!~"store_(down|fenced|rejected)|site_link_stopped"} == 1
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
           remedy: "The dashboard on the metrics port shows the details and the remedy."
 
       - alert: KeelProblem
-        expr: keel_problem{severity="warning", problem!="store_rejected"} == 1
+        expr: keel_problem{severity="warning", problem!~"store_rejected|site_(link_down|lagging|journal_filling)"} == 1
         for: 10m
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
@@ -134,6 +134,49 @@ groups:
         annotations:
           summary: "Namespace {{ $labels.name }} of {{ $labels.instance }} has refused writes with OOM."
           remedy: "Raise its maxmemory with NAMESPACE SET, or delete keys. If it has a feed, check the consumers."
+
+      # Only the primary of a site exports the series of its links.
+      - alert: KeelSiteLinkDown
+        expr: keel_site_link_up == 0 unless keel_site_link_stopped == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no link with site {{ $labels.peer }}."
+          remedy: "INFO sites has the cause. Check that site and the network. Remove a lost site with SITE FORGET."
+
+      - alert: KeelSiteLinkStopped
+        expr: keel_site_link_stopped == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The link of {{ $labels.instance }} with site {{ $labels.peer }} is stopped."
+          remedy: "INFO sites has the cause, and the active-active guide its remedy."
+
+      - alert: KeelSiteLagging
+        expr: keel_site_lag_seconds > 30 and keel_site_link_up == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Site {{ $labels.peer }} is more than 30 seconds behind {{ $labels.instance }}."
+          remedy: "Unless it is catching up after an outage, check its CPU, its disk and the network."
+
+      # A burst after a partition is normal. Raise the threshold if the application expects conflicts.
+      - alert: KeelSiteConflicts
+        expr: rate(keel_site_conflicts_total[5m]) > 1 and on (job, instance) keel_site_link_up
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes keep losing to those of another site on {{ $labels.instance }}."
+          remedy: "SITE CONFLICTS lists the keys. Send the clients of one key to one site."
+
+      # A full journal is a KeelCriticalProblem.
+      - alert: KeelSiteJournalFilling
+        expr: keel_site_journal_full_seconds and on (job, instance) keel_problem{problem="site_journal_filling"}
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The site journal of {{ $labels.instance }} will be full within four hours."
+          remedy: "Reconnect the site that is behind, raise site-journal-size, or use SITE FORGET."
 
       - alert: KeelUncertainReplies
         expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0

@@ -298,3 +298,70 @@ tests:
               summary: "A replica of a holds different data."
               remedy: "VERIFY STATUS lists the keys. If the primary's data is correct, run VERIFY START REPAIR."
       - {alertname: KeelReplicaDiffers, eval_time: 5m}
+
+  - name: each fault of a site raises one alert, and none on its replica "b" or the healthy site "c"
+    interval: 1m
+    input_series:
+      - {series: 'keel_site_link_up{job="keel", instance="a", peer="down"}', values: "0+0x20"}
+      - {series: 'keel_site_link_stopped{job="keel", instance="a", peer="down"}', values: "0+0x20"}
+      - {series: 'keel_site_lag_seconds{job="keel", instance="a", peer="down"}', values: "60+60x20"}
+      - {series: 'keel_site_link_up{job="keel", instance="a", peer="stopped"}', values: "0+0x20"}
+      - {series: 'keel_site_link_stopped{job="keel", instance="a", peer="stopped"}', values: "1+0x20"}
+      - {series: 'keel_site_lag_seconds{job="keel", instance="a", peer="stopped"}', values: "60+60x20"}
+      - {series: 'keel_site_link_up{job="keel", instance="a", peer="slow"}', values: "1+0x20"}
+      - {series: 'keel_site_link_stopped{job="keel", instance="a", peer="slow"}', values: "0+0x20"}
+      - {series: 'keel_site_lag_seconds{job="keel", instance="a", peer="slow"}', values: "60+60x20"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="site_link_down", severity="warning"}', values: "1+0x20"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="site_link_stopped", severity="critical"}', values: "1+0x20"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="site_lagging", severity="warning"}', values: "1+0x20"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="site_journal_filling", severity="warning"}', values: "1+0x20"}
+      - {series: 'keel_site_conflicts_total{job="keel", instance="a"}', values: "0+600x20"}
+      - {series: 'keel_site_journal_full_seconds{job="keel", instance="a"}', values: "3600-60x20"}
+      - {series: 'keel_site_conflicts_total{job="keel", instance="b"}', values: "0+600x20"}
+      - {series: 'keel_site_journal_full_seconds{job="keel", instance="b"}', values: "3600-60x20"}
+      - {series: 'keel_site_link_up{job="keel", instance="c", peer="restarting"}', values: "1+0x18 0 0"}
+      - {series: 'keel_site_conflicts_total{job="keel", instance="c"}', values: "0+0x16 9000+0x3"}
+      - {series: 'keel_site_journal_full_seconds{job="keel", instance="c"}', values: "-1+0x20"}
+    alert_rule_test:
+      - {alertname: KeelSiteLinkDown, eval_time: 1m}
+      - alertname: KeelSiteLinkDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, peer: down, severity: warning}
+            exp_annotations:
+              summary: "a has no link with site down."
+              remedy: "INFO sites has the cause. Check that site and the network. Remove a lost site with SITE FORGET."
+      - {alertname: KeelSiteLinkStopped, eval_time: 0m}
+      - alertname: KeelSiteLinkStopped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, peer: stopped, severity: critical}
+            exp_annotations:
+              summary: "The link of a with site stopped is stopped."
+              remedy: "INFO sites has the cause, and the active-active guide its remedy."
+      - {alertname: KeelSiteLagging, eval_time: 4m}
+      - alertname: KeelSiteLagging
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, peer: slow, severity: warning}
+            exp_annotations:
+              summary: "Site slow is more than 30 seconds behind a."
+              remedy: "Unless it is catching up after an outage, check its CPU, its disk and the network."
+      - {alertname: KeelSiteConflicts, eval_time: 14m}
+      - alertname: KeelSiteConflicts
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "Writes keep losing to those of another site on a."
+              remedy: "SITE CONFLICTS lists the keys. Send the clients of one key to one site."
+      - {alertname: KeelSiteJournalFilling, eval_time: 1m}
+      - alertname: KeelSiteJournalFilling
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: critical}
+            exp_annotations:
+              summary: "The site journal of a will be full within four hours."
+              remedy: "Reconnect the site that is behind, raise site-journal-size, or use SITE FORGET."
+      - {alertname: KeelCriticalProblem, eval_time: 20m}
+      - {alertname: KeelProblem, eval_time: 20m}

@@ -48,7 +48,8 @@ std::vector<Bytes> audit_arguments(const Call& call, bool was_accepted) {
     if (name == "config|set") redact_unknown_settings(arguments);
     if (name == "store|done") redact_all_after(arguments, 2);  // the job and the kind of result
     if (name == "acl|dryrun") redact_all_after(arguments, 2);  // the user and the command
-    if (name == "site|apply" || name.starts_with("sitelink|")) redact_all_after(arguments, 0);  // binary, with data
+    const bool is_site_message = name == "site|apply" || (name.starts_with("sitelink|") && name != "sitelink|admit");
+    if (is_site_message) redact_all_after(arguments, 0);  // binary, and may contain data
     const bool takes_passwords = name == "acl|setuser" || name == "sentinel|set" || name == "sentinel|config";
     const bool takes_any_text = name == "debug" || name.starts_with("module|");
     if (takes_any_text || (takes_passwords && !was_accepted)) redact_all_after(arguments, 1);

@@ -50,6 +50,7 @@ bool is_routine_traffic(const Call& call) {
     const Bytes name = call.command->name();
     if (name == "store|next" || name == "store|done" || (name == "store|invalidate" && call.words.size() > 3))
         return true;
+    if (name == "sitelink|keys" || name == "sitelink|digests") return true;  // the batches of SITE VERIFY
     return call.command->name() == "replconf" && call.words.size() > 1 &&
            (equal_nocase(call.words[1], "ack") || equal_nocase(call.words[1], "keel-voter") ||
             equal_nocase(call.words[1], "keel-verify"));

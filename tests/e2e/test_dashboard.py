@@ -16,6 +16,7 @@ from keel import free_port, keel_only, stopped, wait_for
 from levels import call, voter_group
 from model_store import BAD, BEHIND, Fence, start_store
 from played_connector import PlayedConnector, store_line
+from site_harness import form_group
 
 pytestmark = keel_only
 
@@ -280,6 +281,19 @@ def test_namespaces(page, start):
         check_page(page, "namespaces")
         assert c.pipeline([["NAMESPACE", "REMOVE", name] for name in ("cache", "orders")]) == ["OK"] * 2
         wait_for(lambda: page.texts("#namespaces") == [])
+
+
+def test_sites(page, start):
+    eu, _ = group = form_group(with_metrics(start))
+    open_dashboard(page, eu.server)
+    wait_rows(page, "site-links", lambda found: [row[:3] for row in found] == [["us", "Up", "0 ms"]])
+    group.partition()
+    assert eu("SET", "s:1", "x" * 2100) == eu("CONFIG", "SET", "site-journal-size", "2kb") == "OK"
+    wait_rows(page, "site-journal", lambda found: [row[:1] + row[4:] for row in found] == [["eu\nactive", "Full", "0"]])
+    page.wait_text("#problems", "The link with site 'us' is down")
+    check_page(page, "sites")
+    assert eu("SITE", "LEAVE") == "OK"
+    wait_for(lambda: page.texts("#sites") == [])
 
 
 def test_backing_stores(page, start):
