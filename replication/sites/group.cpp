@@ -11,6 +11,9 @@ namespace keel::sites {
 
 namespace {
 
+// In the year 2225. The stamps that a site issues after it must still be valid.
+constexpr Time kMaxAcceptedTime = kMaxTime - kMaxTime / 8;
+
 bool is_valid_id(SiteId site) { return site != 0 && site != kAnySite; }
 
 Member read_member(WireReader& in) {
@@ -23,11 +26,18 @@ Member read_member(WireReader& in) {
                   static_cast<Member::State>(in.byte())};
     for (std::size_t left = in.count(); left > 0; --left) member.forgotten.push_back(in.fixed<SiteId>());
     in.require(is_valid_id(member.id) && is_valid_site_name(member.name) && member.state <= Member::State::removed &&
-               member.frontier <= member.last);
+               member.frontier <= member.last && member.last <= kMaxAcceptedTime);
     return member;
 }
 
 }  // namespace
+
+Error lost_writes(const Member& member) {
+    return Error{
+        fmt::format("site '{0}' has lost writes that it had sent, as after a restore from a backup. Run SITE "
+                    "FORGET {0} at another site, then SITE JOIN with DISCARD at '{0}'",
+                    member.name)};
+}
 
 Group::Group(SiteId self, Bytes name, std::vector<std::string> prefixes, Time now)
     : prefixes_(std::move(prefixes)), members_{{self, std::string{name}, now, now, now}}, newest_(now), stable_(now) {}
@@ -44,7 +54,10 @@ Result<Group> Group::decode(Bytes bytes) {
         group.newest_ = std::max(group.newest_, member.last);
         group.members_.push_back(std::move(member));
     }
-    if (!in.is_complete() || group.prefixes_.empty() || group.find(self) == nullptr || !group.self().is_active())
+    group.restarts_ = read_restarts(in);
+    for (const Restart& restart : group.restarts_) in.require(group.has(restart.stamp));
+    if (!in.is_complete() || group.prefixes_.empty() || group.find(self) == nullptr || !group.self().is_active() ||
+        group.self().frontier > group.frontier())
         return Error{"the list of sites is corrupt"};
     group.stable_ = group.least(&Member::frontier);
     return group;
@@ -65,6 +78,7 @@ void Group::encode(std::string& out, SiteId self) const {
         writer.varint(member.forgotten.size());
         for (const SiteId site : member.forgotten) writer.fixed(site);
     }
+    write_restarts(writer, restarts_);
 }
 
 const Member* Group::find(SiteId site) const {
@@ -116,24 +130,23 @@ Status Group::check(const Record& record) const {
     const Member* const author = find(record.stamp.site);
     if (author == nullptr || author->state == Member::State::removed)
         return Error{"a record is from a site that is not in the group"};
-    if (record.previous_hash != author->hash || record.stamp.time <= author->last) {
-        return Error{
-            fmt::format("site '{0}' has lost writes that it had sent, as after a restore from a backup. Run SITE "
-                        "FORGET {0} at another site, then SITE JOIN with DISCARD at '{0}'",
-                        author->name)};
-    }
-    return has_valid_body(record, *author) ? Status{} : Status{kInvalidRecord};
+    if (record.previous_hash != author->hash || record.stamp.time <= author->last) return lost_writes(*author);
+    return record.stamp.time <= kMaxAcceptedTime && has_valid_body(record, *author) ? Status{} : Status{kInvalidRecord};
 }
 
 bool Group::has_valid_body(const Record& record, const Member& author) const {
-    if (record.kind == RecordKind::changes) return record.has_valid_changes();
+    if (record.kind == RecordKind::changes) return record.has_valid_changes(author.frontier);
+    if (record.kind == RecordKind::restart) return record.body.size() == sizeof(std::uint64_t);
     WireReader in{record.body};
     if (record.kind == RecordKind::heartbeat) {
         const Time announced = in.time();
-        return in.is_complete() && announced >= author.frontier && announced <= record.stamp.time;
+        const Time limit = &author == &self() ? frontier() : record.stamp.time;
+        return in.is_complete() && announced >= author.frontier && announced <= limit;
     }
     const auto site = in.fixed<SiteId>();
-    if (record.kind == RecordKind::forget) return in.is_complete() && find(site) != nullptr && site != self().id;
+    if (record.kind == RecordKind::forget)
+        return in.is_complete() && find(site) != nullptr && site != self().id && site != author.id &&
+               !author.has_forgotten(site);
     return is_valid_site_name(in.text()) && in.is_complete() && is_valid_id(site) && find(site) == nullptr;
 }
 
@@ -141,12 +154,17 @@ void Group::apply(const Record& record) {
     const Time time = record.stamp.time;
     Member& author = member(record.stamp.site);
     KEEL_CHECK(time > author.last && record.previous_hash == author.hash);  // invariant 1
-    author.last = time;
+    const Time previous = std::exchange(author.last, time);
     author.hash = record.hash();
     newest_ = std::max(newest_, time);
     WireReader in{record.body};
     switch (record.kind) {
         case RecordKind::changes: return;
+        case RecordKind::restart: {
+            const Restart restart{record.stamp, previous, author.hash};
+            restarts_.insert(std::ranges::upper_bound(restarts_, restart), restart);
+            return;
+        }
         case RecordKind::heartbeat: author.frontier = in.time(); break;
         case RecordKind::join:  // the new site starts as a copy of the author
             members_.push_back({.id = in.fixed<SiteId>(),
@@ -164,6 +182,8 @@ void Group::apply(const Record& record) {
     }
     const Time before = std::exchange(stable_, least(&Member::frontier));
     KEEL_CHECK(stable_ >= before);  // invariant 2
+    restarts_.erase(restarts_.begin(),
+                    std::ranges::upper_bound(restarts_, Stamp::end_of(stable_), {}, &Restart::stamp));
 }
 
 void Group::remove_forgotten() {

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "replication/sites/record.h"
+#include "replication/sites/restarts.h"
 
 namespace keel::sites {
 
@@ -37,6 +38,9 @@ struct Member {
     [[nodiscard]] bool is_active() const { return state == State::active; }
     [[nodiscard]] bool has_forgotten(SiteId site) const { return std::ranges::count(forgotten, site) != 0; }
 };
+
+// The cause of a stopped link, with the remedy.
+[[nodiscard]] Error lost_writes(const Member& member);
 
 class Group {
   public:
@@ -59,6 +63,8 @@ class Group {
     [[nodiscard]] Time newest() const { return newest_; }
     [[nodiscard]] Time frontier() const { return least(&Member::last); }
     [[nodiscard]] Time stable() const { return stable_; }
+    // Those after the stable time.
+    [[nodiscard]] const Restarts& restarts() const { return restarts_; }
 
     [[nodiscard]] bool has(const Stamp& stamp) const;
     // Whether it is the valid next record of its site.
@@ -74,6 +80,7 @@ class Group {
 
     std::vector<std::string> prefixes_;
     std::vector<Member> members_;
+    Restarts restarts_;
     std::size_t self_ = 0;
     Time newest_ = 0;
     Time stable_ = 0;

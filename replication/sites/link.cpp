@@ -16,6 +16,31 @@ Error own_loss(const Group& group) {
                     group.self().name)};
 }
 
+// `follower` has the new records of the restored site, and `other` the lost ones.
+Error fork_error(const Group& group, const Member& restored, const Member& follower, const Member& other) {
+    if (&restored == &group.self()) return own_loss(group);
+    if (&restored == &follower || &restored == &other) return lost_writes(restored);
+    return Error{
+        fmt::format("sites '{1}' and '{2}' have different writes of site '{0}', as after its restore from a backup. "
+                    "Run SITE FORGET for '{0}' and '{1}' at '{2}', then SITE JOIN with DISCARD at both",
+                    restored.name, follower.name, other.name)};
+}
+
+Status check_branches(const Group& group, const Greeting& peer) {
+    if (group.restarts() == peer.restarts) return {};
+    const Member& sender = *group.find(peer.site);
+    for (const Restart& restart : group.restarts()) {
+        if (has_bypassed(restart, peer.restarts, peer.vector.of(restart.stamp.site), peer.stable))
+            return fork_error(group, *group.find(restart.stamp.site), group.self(), sender);
+    }
+    for (const Restart& restart : peer.restarts) {
+        const Member* const author = group.find(restart.stamp.site);
+        if (author != nullptr && has_bypassed(restart, group.restarts(), author->last, group.stable()))
+            return fork_error(group, *author, sender, group.self());
+    }
+    return {};
+}
+
 Status check_skew(const Group& group, const Stamp& stamp, const Receiver::Limits& limits) {
     const std::int64_t ahead_ms = ms_of(stamp.time) - limits.now_ms;
     if (ahead_ms <= limits.max_skew_ms) return {};
@@ -32,7 +57,11 @@ bool is_shared(const Group& group, Bytes key) {
 }  // namespace
 
 Greeting Greeting::of(const Site& site, VersionVector vector) {
-    return {site.group().id(), site.group().self().id, site.group().stable(), std::move(vector)};
+    Greeting greeting{site.group().id(), site.group().self().id, site.group().stable(), std::move(vector)};
+    for (const Restart& restart : site.group().restarts()) {
+        if (greeting.vector.covers(restart.stamp)) greeting.restarts.push_back(restart);
+    }
+    return greeting;
 }
 
 Result<Greeting> Greeting::take(Bytes& input) {
@@ -40,8 +69,12 @@ Result<Greeting> Greeting::take(Bytes& input) {
     WireReader in{input};
     if (const std::uint8_t version = in.byte(); version != kFormatVersion)
         return Error{fmt::format("the sites use the protocol versions {} and {}", kFormatVersion, version)};
-    Greeting greeting{in.fixed<SiteId>(), in.fixed<SiteId>(), in.time(), in.vector(),
-                      std::string{in.text().substr(0, kMaxComplaintBytes)}};
+    Greeting greeting{in.fixed<SiteId>(),
+                      in.fixed<SiteId>(),
+                      in.time(),
+                      in.vector(),
+                      std::string{in.text().substr(0, kMaxComplaintBytes)},
+                      read_restarts(in)};
     if (!in.is_valid()) return Error{"a message is corrupt"};
     input = in.rest();
     return greeting;
@@ -56,6 +89,7 @@ std::string Greeting::encode() const {
     writer.fixed(stable);
     writer.vector(vector);
     writer.text(complaint);
+    write_restarts(writer, restarts);
     return out;
 }
 
@@ -77,7 +111,10 @@ Status check_peer(const Group& group, const Greeting& peer) {
     return Error{fmt::format("two sites have the name '{0}'. Run SITE FORGET {0}, and join them again", member->name)};
 }
 
-Sender::Sender(const Greeting& receiver) : known_(receiver.vector) { known_.raise(Stamp{kMaxTime, receiver.site}); }
+Sender::Sender(const Greeting& receiver)
+    : known_(receiver.vector), greeted_{receiver.vector.of(receiver.site), receiver.site} {
+    known_.raise(Stamp{kMaxTime, receiver.site});
+}
 
 bool Sender::append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch) {
     constexpr int kMaxSkippedChunks = 256;
@@ -112,6 +149,7 @@ Status Receiver::take_frame(const Site& site, std::string frame) {
         return Error{fmt::format("the address of site '{}' leads to site '{}'. Check site-peer", sender_name_, name)};
     if (sender.vector.of(group.self().id) > group.self().last || sender.stable > group.frontier())
         return own_loss(group);
+    KEEL_TRY(check_branches(group, sender));
     sender_ = std::move(sender);
     offset_ = frame.size() - records.size();
     frame_ = std::move(frame);
@@ -127,6 +165,7 @@ Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limi
     const bool is_new = !group.has(record.stamp);
     if (is_new) {
         if (record.stamp.site == group.self().id) return own_loss(group);
+        KEEL_TRY(check_branches(group, sender_));  // another link can have delivered the other branch meanwhile
         KEEL_TRY(check_skew(group, record.stamp, limits));
         bool is_prepared = true;
         for (ChangeReader reader{record}; const Change* const change = reader.next();) {

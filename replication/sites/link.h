@@ -27,6 +27,7 @@ struct Greeting {
     Time stable = 0;
     VersionVector vector{};
     std::string complaint{};  // why this site has stopped the opposite link
+    Restarts restarts{};      // those that `vector` covers
 
     [[nodiscard]] static Greeting of(const Site& site, VersionVector vector);
     // Removes it from the front of `input`.
@@ -52,14 +53,18 @@ class Sender {
 
     explicit Sender(const Greeting& receiver);
 
-    // The receiver has these records, and cannot lose them.
-    void skip(const VersionVector& known) { known_.raise(known); }
+    // The receiver has these records, and cannot lose them. A report from before its greeting is ignored, because it can
+    // have been restored from a backup since.
+    void skip(const VersionVector& known) {
+        if (known.covers(greeted_)) known_.raise(known);
+    }
     // Appends the next records, from one chunk at most. Returns false if it waits for `fetch`.
     bool append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch);
     [[nodiscard]] bool has_more(const JournalMark& durable) const { return position_ < durable.position; }
 
   private:
     VersionVector known_;
+    Stamp greeted_;  // the receiver's own last record at its greeting
     std::uint64_t position_ = 0;
 };
 

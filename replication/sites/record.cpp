@@ -16,13 +16,13 @@ constexpr unsigned kSameKey = 0x20;
 constexpr unsigned kHasExpiry = 0x40;
 constexpr unsigned kSetsExpiry = 0x80;
 
-bool is_possible(const Change& change, const Stamp& stamp) {
+bool is_possible(const Change& change, const Stamp& stamp, Time frontier) {
     switch (change.op) {
         case Op::put: return change.type != CellType::zset || parse_double(change.value).has_value();
         case Op::remove: return change.type != CellType::string;
         case Op::add: return change.type <= CellType::hash;
         case Op::clear: return true;
-        case Op::expire: return change.place <= stamp;
+        case Op::expire: return change.place >= Stamp::end_of(frontier) && change.place <= stamp;
         case Op::ttl: return change.sets_expiry;
     }
     return false;
@@ -33,7 +33,7 @@ bool is_possible(const Change& change, const Stamp& stamp) {
 Result<Record> Record::take(Bytes& input) {
     WireReader in{input};
     Record record{in.stamp(), in.fixed<std::uint32_t>(), static_cast<RecordKind>(in.byte()), in.text()};
-    if (!in.is_valid() || record.kind > RecordKind::forget) return kInvalidRecord;
+    if (!in.is_valid() || record.kind > RecordKind::restart) return kInvalidRecord;
     record.bytes = input.substr(0, input.size() - in.rest().size());
     input = in.rest();
     return record;
@@ -51,10 +51,10 @@ void Record::append_to(std::string& out) {
 
 std::uint32_t Record::hash() const { return static_cast<std::uint32_t>(XXH3_64bits(bytes.data(), bytes.size())); }
 
-bool Record::has_valid_changes() const {
+bool Record::has_valid_changes(Time frontier) const {
     ChangeReader reader{*this};
     while (const Change* const change = reader.next()) {
-        if (!is_possible(*change, stamp)) return false;
+        if (!is_possible(*change, stamp, frontier)) return false;
     }
     return reader.is_complete();
 }

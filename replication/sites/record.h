@@ -7,6 +7,7 @@
 //     heartbeat   | frontier u64 |
 //     join        | site u32 | name text |
 //     forget      | site u32 |
+//     restart     | wall clock in ms u64 |
 //     changes     | change | change | ... |
 //     change      | flags u8 | [key text] | [expiry varint] | replaced varint | [cell text] | value, delta or place |
 //
@@ -21,7 +22,7 @@
 
 namespace keel::sites {
 
-enum class RecordKind : std::uint8_t { changes, heartbeat, join, forget };
+enum class RecordKind : std::uint8_t { changes, heartbeat, join, forget, restart };
 enum class CellType : std::uint8_t { string, hash, set, zset };
 enum class Op : std::uint8_t {
     put,
@@ -64,7 +65,8 @@ struct Record {
     // Also points `bytes` into `out`.
     void append_to(std::string& out);
     [[nodiscard]] std::uint32_t hash() const;
-    [[nodiscard]] bool has_valid_changes() const;
+    // `frontier` is the last one that its site had announced, if that is known.
+    [[nodiscard]] bool has_valid_changes(Time frontier = 0) const;
 };
 
 inline constexpr ErrorText kInvalidRecord{"a record is corrupt"};

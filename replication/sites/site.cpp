@@ -20,6 +20,12 @@ bool Site::has_recent_changes() const { return last_change_ + 1000 * kTimePerMs 
 
 const Stamp& Site::open_stamp(UnixMs now_ms) {
     KEEL_CHECK(!is_joining_);
+    if (std::exchange(needs_restart_record_, false)) {
+        std::string body;  // distinguishes two restarts from one state, whose stamps can be equal
+        WireWriter{body}.fixed(static_cast<std::uint64_t>(now_ms));
+        open_stamp(now_ms);
+        write_record(RecordKind::restart, body);
+    }
     if (!open_.is_set()) open_ = {std::max(time_of(now_ms), group_.newest()) + 1, group_.self().id};  // invariant 1
     return open_;
 }
@@ -76,6 +82,9 @@ Status Site::admit(SiteId site, Bytes name, UnixMs now_ms) {
         return Error{"the name or the id of the new site cannot be used"};
     if (std::cmp_greater_equal(std::ranges::count_if(group_.members(), &Member::is_active), kMaxSites))
         return Error{fmt::format("a group has at most {} sites", kMaxSites)};
+    constexpr std::size_t kMaxJoins = 2048;  // removed sites stay in the list, whose length the format limits
+    if (group_.members().size() >= kMaxJoins)
+        return Error{fmt::format("the group has had {} sites. Run SITE LEAVE, and create a new group", kMaxJoins)};
     std::string body;
     WireWriter writer{body};
     writer.fixed(site);
@@ -188,6 +197,7 @@ Result<std::unique_ptr<Site>> Site::load(std::unique_ptr<Site>& site, Bytes byte
         return std::exchange(site, std::make_unique<Site>(std::move(group), part.kind == PartKind::joining));
     }
     if (site == nullptr) return Error{"a record of a site precedes the list of sites"};
+    site->needs_restart_record_ = true;
     if (part.kind == PartKind::joined) site->is_joining_ = false;
     const bool is_compressed = part.kind == PartKind::compressed;
     KEEL_TRY(const std::string expanded, is_compressed ? decompress(part.content) : Result{std::string{}});

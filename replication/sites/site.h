@@ -92,6 +92,7 @@ class Site {
     Journal journal_;
     ConflictLog conflicts_;
     bool is_joining_;
+    bool needs_restart_record_ = true;
     Stamp open_;  // of the record that is being written
     ChangeWriter changes_;
     std::string log_;
