@@ -25,6 +25,12 @@ struct History::Key {
     [[nodiscard]] UnixMs expiry_after(const Change& change) const {
         return expiry_stamp.is_set() ? expiry_ms : change.expiry_ms;
     }
+    void raise_floor(const Stamp& place, bool by_expiry = false) {
+        floor = place;
+        has_expired = by_expiry;
+    }
+    // For the conflict log. The place of an expiry can be the stamp of a change that has overwritten nothing.
+    [[nodiscard]] Stamp floor_cause() const { return has_expired ? Stamp::end_of(floor.time) : floor; }
 
     Stamp floor;
     Stamp last;  // of a change of a cell
@@ -35,6 +41,7 @@ struct History::Key {
     std::unique_ptr<CellHistory> members;    // of another type
     std::uint32_t name_size = 0;
     CellType type = CellType::string;  // at `last`
+    bool has_expired = false;          // at `floor`
 };
 
 namespace {
@@ -98,14 +105,17 @@ History::Outcome History::merge(const Stamp& stamp, const Change& change, Data* 
 }
 
 History::Outcome History::merge_cell(Key& key, const Stamp& stamp, const Change& change, Data* data) {
-    if (stamp < key.floor) return {.winner = key.floor};
+    if (stamp < key.floor) return {.winner = key.floor_cause()};
     Stamp of_other_type;
     if (change.type != key.type) {
         if (stamp < key.last) {
             clear_through(key, stamp, false, data);
             return {.winner = key.last};
         }
-        key.floor = of_other_type = std::max(key.floor, key.last);
+        if (key.last >= key.floor) {
+            of_other_type = key.last;
+            key.raise_floor(key.last);
+        }
         key.type = change.type;
         drop_cells(key);
     }
@@ -123,8 +133,8 @@ History::Outcome History::merge_string(Key& key, const Stamp& stamp, const Chang
         if (data != nullptr) data->add({change.key, change.type}, change.delta, key.expiry_after(change));
         return {};
     }
-    const Stamp replaced = stamp >= key.last ? std::max(key.floor, key.last) : key.floor;
-    key.floor = stamp;
+    const Stamp replaced = stamp >= key.last ? std::max(key.floor_cause(), key.last) : key.floor_cause();
+    key.raise_floor(stamp);
     if (key.increments) key.increments->drop_through(stamp);
     if (data != nullptr) overwrite_cell(*data, change, key.increments.get(), key.expiry_after(change));
     return {.replaced = replaced};
@@ -151,8 +161,9 @@ History::Outcome History::merge_member(Key& key, const Stamp& stamp, const Chang
 }
 
 History::Outcome History::clear_through(Key& key, const Stamp& place, bool has_expired, Data* data) {
-    if (place < key.floor) return {.winner = key.floor};
-    const Stamp old_floor = std::exchange(key.floor, place);
+    if (place < key.floor) return {.winner = key.floor_cause()};
+    const Stamp old_floor = key.floor;
+    key.raise_floor(place, has_expired);
     if (place >= key.last) {
         drop_cells(key);
         if (data != nullptr) data->erase(key.name(), has_expired);
