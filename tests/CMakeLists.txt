@@ -103,3 +103,9 @@ keel_join_sources(keel_cluster_sim)
 add_executable(keel_cluster_scale sim/scale/cluster_scale.cpp sim/scale/main.cpp)
 target_link_libraries(keel_cluster_scale PRIVATE keel_cluster)
 keel_join_sources(keel_cluster_scale)
+
+# That of active-active sites: tests/sim/sites/world.h.
+file(GLOB sites_sim_sources CONFIGURE_DEPENDS sim/sites/*.cpp)
+add_executable(keel_sites_sim ${sites_sim_sources})
+target_link_libraries(keel_sites_sim PRIVATE keel_replication)
+keel_join_sources(keel_sites_sim)

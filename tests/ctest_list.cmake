@@ -282,6 +282,17 @@ foreach(rule assigned-slots reported-slots)
   add_cpu_test(sim.cluster.without.${rule} ${atomic_sim} --queries 1 --single 1 --seeds 1000 --without ${rule})
   list(APPEND sim_tests sim.cluster.without.${rule})
 endforeach()
+set(site_seeds 500)
+if(long)
+  set(site_seeds 10000)
+endif()
+add_cpu_test(sim.sites $<TARGET_FILE:keel_sites_sim> --seeds ${site_seeds})
+list(APPEND sim_tests sim.sites)
+foreach(rule hybrid-clock durable relay restarts stable-journal stable-history stamp-order late-clear wrapping lasting-ttl
+             creation-ttl expiry-record expiry-wait expiry-place repeated-forget)
+  add_cpu_test(sim.sites.without.${rule} $<TARGET_FILE:keel_sites_sim> --seeds 5000 --without ${rule})
+  list(APPEND sim_tests sim.sites.without.${rule})
+endforeach()
 set_tests_properties(${sim_tests} PROPERTIES LABELS sim TIMEOUT 7200)
 
 # The black-box suite, one entry per file.

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "tests/sim/sites/sim_link.h"
+
+#include <utility>
+
+namespace keel::sites::sim {
+
+namespace {
+
+std::string records_of(SiteId site, Bytes records) {
+    std::string own;
+    while (!records.empty()) {
+        if (const Record record = *Record::take(records); record.stamp.site == site) own += record.bytes;
+    }
+    return own;
+}
+
+}  // namespace
+
+void Link::disconnect() {
+    sender_.reset();
+    receiver_.reset();
+    frames_.clear();
+}
+
+void Link::notice_restarts() {
+    if (std::exchange(from_generation_, from_.generation()) != from_.generation()) sender_.reset();
+    if (std::exchange(to_generation_, to_.generation()) == to_.generation()) return;
+    disconnect();
+    report_ = {};
+}
+
+void Link::connect() {
+    disconnect();
+    if (to_.group().find_active(from_.self().name) == nullptr) return;
+    greeting_ = Greeting::of(to_.site(), to_.group().vector());
+    sender_.emplace(greeting_);
+    sender_id_ = from_.self().id;
+    receiver_.emplace(from_.self().name);
+}
+
+bool Link::send(const Link& opposite) {
+    notice_restarts();
+    if (run_.now_ms < partition_end_ms_) return false;
+    if (!sender_) connect();
+    if (sender_ && !check_peer(from_.group(), greeting_)) sender_.reset();
+    if (!sender_) return false;
+    if (opposite.to_generation_ == from_generation_ && opposite.report_.site == greeting_.site)
+        sender_->skip(opposite.report_.vector);
+
+    const JournalMark durable = from_.sendable();
+    std::string records;
+    sender_->append_records(records, from_.site().journal(), durable, [this](const Chunk& chunk) -> ChunkBytes {
+        if (run_.one_in(3)) return nullptr;
+        run_.count("spilled chunks read");
+        return std::make_shared<std::string>(*chunk.spilled->read());
+    });
+    if (run_.without == Rule::relay) records = records_of(sender_id_, records);
+    frames_.push_back(Greeting::of(from_.site(), durable.vector).encode() + records);
+    return sender_->has_more(durable);
+}
+
+void Link::receive(int steps) {
+    notice_restarts();
+    if (run_.now_ms < partition_end_ms_) return;
+    for (; steps > 0 && receiver_ && (receiver_->has_records() || !frames_.empty()); --steps) {
+        if (run_.without == Rule::restarts) const_cast<Restarts&>(to_.group().restarts()).clear();
+        if (const Status status = receiver_->has_records() ? to_.merge_next(*receiver_) : take_frame(); !status)
+            stop(status.error());
+    }
+}
+
+Status Link::take_frame() {
+    std::string frame = std::move(frames_.front());
+    frames_.pop_front();
+    if (run_.without == Rule::restarts) {
+        Bytes records = frame;
+        Greeting greeting = *Greeting::take(records);
+        greeting.restarts.clear();
+        frame = greeting.encode().append(records);
+    }
+    KEEL_TRY(receiver_->take_frame(to_.site(), std::move(frame)));
+    report_ = receiver_->sender();
+    return {};
+}
+
+void Link::stop(const Error& error) {
+    run_.trace("site {} stops the link from site {}: {}", to_.self().id, sender_id_, error.text());
+    disconnect();
+    if (!check_peer(to_.group(), {to_.group().id(), sender_id_})) return;
+    if (error.text().find("site-max-clock-skew") != Bytes::npos) return run_.count("links paused by skew");
+    const auto is_blamed = [&](Bytes name) { return error.text().find(fmt::format("site '{}'", name)) != Bytes::npos; };
+    if (error.text().find("from a backup") != Bytes::npos && std::ranges::any_of(run_.restored, is_blamed))
+        return run_.count("links stopped after a restore");
+    throw Violation{Check::link, fmt::format("a healthy link has stopped: {}", error.text())};
+}
+
+}  // namespace keel::sites::sim
