@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// The parts of the history at sizes that tests/sim/sites does not reach.
+#include "replication/sites/history.h"
+
+#include <catch2/catch.hpp>
+#include <map>
+
+#include "protocol/base/random.h"
+#include "replication/sites/cell_history.h"
+
+namespace keel::sites {
+
+TEST_CASE("site increments: the sum and the stamps match a map, across blocks") {
+    Random random{Catch::rngSeed()};
+    Increments increments;
+    std::multimap<Stamp, std::int64_t> model;
+    std::array<Stamp, 3> clocks{{{1, 1}, {1, 2}, {1, 3}}};
+    for (int round = 0; round < 20; ++round) {
+        for (int i = 0; i < 2000; ++i) {
+            Stamp& stamp = clocks[random.below(clocks.size())];
+            stamp.time += random.below(3);
+            increments.add(stamp, model.emplace(stamp, static_cast<std::int64_t>(random.next()))->second);
+        }
+        const Stamp limit{random.below(clocks[0].time), 2};
+        increments.drop_through(limit);
+        model.erase(model.begin(), model.upper_bound(limit));
+        std::int64_t sum = 0;
+        for (const auto& [stamp, delta] : model) sum = wrapping_sum(sum, delta);
+        REQUIRE(increments.sum() == sum);
+        REQUIRE(increments.first() == model.begin()->first);
+        REQUIRE(increments.last() == model.rbegin()->first);
+    }
+    increments.drop_through(increments.last());
+    CHECK(increments.empty());
+}
+
+TEST_CASE("site cell history: the oldest cells are dropped first, and later increments stay") {
+    CellHistory history;
+    history.update("a", [](auto& cell) { cell.put = {1, 1}; });
+    history.update("c", [](auto& cell) { cell.put = {2, 1}; });
+    history.update("b", [](auto& cell) { cell.put = {3, 1}; });
+    history.update("b", [](auto& cell) { cell.increments.add({4, 1}, 10); });
+    history.update("b", [](auto& cell) { cell.increments.add({6, 1}, 7); });
+    history.update("a", [](auto& cell) { cell.put = {7, 1}; });
+    std::string visited;
+    const auto visit = [&visited](Bytes name, const CellHistory::Cell& /*cell*/) { visited += name; };
+    CHECK(history.drop_through({5, 1}, 1, visit) == 1);
+    CHECK(history.drop_through({5, 1}, 9, visit) == 1);
+    CHECK(visited == "cb");
+    CHECK(history.cells().size() == 2);
+    CHECK(history.cells().at("b").first() == Stamp{6, 1});
+    CHECK(history.cells().at("b").increments.sum() == 7);
+}
+
+TEST_CASE("site history: a large collection is pruned in steps") {
+    const Time stable = GENERATE(Time{999}, Time{1000});
+    History history;
+    for (Time time = 1; time <= 1000; ++time)
+        history.merge({time, 1}, {.type = CellType::set, .key = "k", .cell = std::to_string(time)}, nullptr);
+    CHECK_FALSE(history.can_prune());
+    history.set_stable(stable);
+    int steps = 0;
+    for (; history.can_prune(); ++steps) history.prune(100);
+    CHECK(steps >= 10);
+    CHECK(history.key_count() == 1000 - stable);
+    CHECK(history.is_stable("k") == (stable == 1000));
+}
+
+}  // namespace keel::sites
