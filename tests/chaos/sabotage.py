@@ -7,8 +7,11 @@ from chaos_harness import checks, replies, time_limits, violation
 from chaos_harness.actions.migration import checked_migration
 from chaos_harness.actions.registry import action
 from chaos_harness.cluster import slot_of
+from chaos_harness.consistency.connection import encode
 from chaos_harness.queries.dataset import INDEXES
 from chaos_harness.queries.suite import FAULTLESS_ACTIONS
+from chaos_harness.sites.clients import STRING_COUNTER, TRANSFER_KEYS
+from chaos_harness.sites.group import PREFIX
 from chaos_harness.workload import TAGS
 
 
@@ -210,3 +213,44 @@ def refuse_queries(step):
     step.workload.await_progress(50)
     for node in replicas:
         node.call("CONFIG", "SET", "maxclients", 1000)
+
+
+@action(lossless=True, weight=0)
+def repeat_increments(step):
+    """Apply the increments of a shared counter again."""
+    node = step.any_shard().primary
+    node.call("INCRBY", STRING_COUNTER + "0", node.call("GET", STRING_COUNTER + "0"))
+
+
+@action(lossless=True, weight=0)
+def split_transaction(step):
+    """Send one write of a transfer alone."""
+    step.any_shard().primary.call("INCR", TRANSFER_KEYS[0])
+
+
+@action(lossless=True, weight=0)
+def diverge_site(step):
+    """Add a shared key to the AOF of a single server, so that no record has it."""
+    node = step.deployment.shards[-1].primary
+    node.stop()
+    manifest = next(node.volume.path.glob("appendonlydir/*.manifest"))
+    manifest.with_name("appendonly.aof.9999.incr.aof").write_text(encode(("SET", PREFIX + "stray", 1)))
+    manifest.write_text(manifest.read_text() + "file appendonly.aof.9999.incr.aof seq 9999 type i\n")
+    node.start()
+    violation.PATIENCE = 20
+
+
+@action(lossless=True, weight=0)
+def stop_link(step):
+    """Leave a clock an hour ahead."""
+    step.site_group.clocks[step.deployment.shards[-1].primary].set_offset(3600)
+    violation.PATIENCE = 10
+
+
+@action(lossless=True, weight=0)
+def keep_expired_key(step):
+    """Disable the removal of expired keys at all sites."""
+    for node in step.deployment.servers:
+        node.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    step.any_shard().primary.call("SET", PREFIX + "expired", 1, "PX", 100)
+    violation.PATIENCE = 10

@@ -16,10 +16,12 @@
     consistency/           the clients and checks of --consistency
     namespaces/            the clients and checks of --namespaces
     queries/               the clients and checks of --queries
+    sites/                 the deployment, clients and checks of --sites
     kubernetes/            --kubernetes: the manifests and scripts of packaging/kubernetes under a simulated kubelet
     ledger, checks         the record of all writes, and its comparison with the servers' data
     deployment             shards of nodes; voter_group, sentinel_group and cluster operate one topology each
     node, config, volume   one server process, its configuration and its file system
     network, sandbox       namespaces, addresses, names, partitions and slow links
+    delay_line, wall_clock delayed packets; skewed clocks
     violation              failed checks, and waiting for a condition
 """

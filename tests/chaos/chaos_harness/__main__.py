@@ -22,13 +22,14 @@ from .kubernetes.run import KubernetesRun
 from .kubernetes.steps import STEPS
 from .launcher import Launcher
 from .migration_counts import describe_migrations
-from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, NAMESPACE_CHOICES, TOPOLOGIES
-from .plan import Plan, make_consistency_plan, make_migration_plan, make_namespace_plan, make_plan, make_query_plan
+from .options import CHOICES, CONSISTENCY_CHOICES, CONTROLS, NAMESPACE_CHOICES, SITE_CHOICES, TOPOLOGIES
+from .plan import Plan, make_consistency_plan, make_migration_plan, make_namespace_plan, make_plan, make_query_plan, make_site_plan
 from .run import Run
+from .sites import group
 from .timing import TIMING_CHOICES, at_default
 
 SETTINGS: dict[str, tuple[str, ...]] = {"topology": (*TOPOLOGIES, "single"), **CHOICES, **TIMING_CHOICES, **CONSISTENCY_CHOICES,
-                                        **NAMESPACE_CHOICES}
+                                        **NAMESPACE_CHOICES, **SITE_CHOICES}
 
 
 def seed_list(text: str) -> list[int]:
@@ -73,6 +74,7 @@ def make_parser() -> argparse.ArgumentParser:
     add("--migrations", action="store_true", help="run one atomic slot migration in each step, with a cancel, a fault or a failover")
     add("--namespaces", action="store_true", help="flood a cache namespace beside STRONG orders and locks, and consume a change feed")
     add("--queries", action="store_true", help="compare queries over all shards with one server, through failovers and migrations")
+    add("--sites", action="store_true", help="write at three active-active sites, with delay, partitions and clock skew")
     add("--kubernetes", type=existing_path, metavar="DIRECTORY", help="run the pods of packaging/kubernetes/voters or "
         "packaging/kubernetes/cluster as a kubelet would. --steps actions follow three fixed ones")
     add("--control", choices=CONTROLS, help="record a history that is not linearizable, so the run must fail: EVENTUAL reads from "
@@ -95,6 +97,7 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
     result += ["--migrations"] if arguments.migrations else []
     result += ["--namespaces"] if arguments.namespaces else []
     result += ["--queries"] if arguments.queries else []
+    result += ["--sites"] if arguments.sites else []
     result += ["--control", arguments.control] if arguments.control else []
     paths = {"--load": arguments.load, "--ioredis": arguments.ioredis, "--upgrade-from": arguments.upgrade_from,
              "--kubernetes": arguments.kubernetes}
@@ -104,6 +107,13 @@ def per_seed_arguments(arguments: argparse.Namespace) -> list[str]:
 def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]:
     keel, fixed = is_keel(arguments.server), dict(arguments.set)
     modes = arguments.consistency, arguments.migrations, arguments.control, arguments.upgrade_from, arguments.kubernetes
+    if arguments.sites:
+        if not keel or any((*modes, arguments.namespaces, arguments.queries, arguments.ioredis)) or \
+                fixed.keys() & {*CONSISTENCY_CHOICES, *NAMESPACE_CHOICES}:
+            raise ValueError("--sites needs the current keel-server on every node, and takes no other mode or its options")
+        return [make_site_plan(seed, fixed, arguments.actions, arguments.steps) for seed in arguments.seeds]
+    if fixed.keys() & SITE_CHOICES.keys():
+        raise ValueError(f"the options {', '.join(SITE_CHOICES)} need --sites")
     if arguments.queries:
         if not keel or any(modes) or arguments.namespaces or fixed.keys() & {*CONSISTENCY_CHOICES, *NAMESPACE_CHOICES}:
             raise ValueError("--queries needs the current keel-server on every node, and takes no other mode or its options")
@@ -163,6 +173,7 @@ def main() -> int:
     if arguments.sandboxed:
         return 0 if run_sandboxed(plans[0], arguments) else 1
     missing = sandbox.missing_requirement() or (manifests.missing_requirement() if arguments.kubernetes else None)
+    missing = missing or (group.missing_requirement() if arguments.sites else None)
     if missing:
         print(missing)
         return 77

@@ -41,7 +41,7 @@ class Access:
 
 def access_to(deployment: Deployment) -> Access:
     options = deployment.options
-    return Access(lambda: [node.endpoint for node in deployment.sentinels or deployment.servers], config.credentials(options, "app"),
+    return Access(lambda: [node.endpoint for node in deployment.entry_points], config.credentials(options, "app"),
                   config.credentials(options, "default" if options.sentinels else "app"), config.GROUP, options.tls, options.sentinels)
 
 

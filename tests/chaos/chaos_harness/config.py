@@ -12,6 +12,7 @@ GROUP = "chaos"
 PASSWORD = "chaos-password"
 CERTIFICATE = sandbox.ROOT / "node.crt"
 KEY = sandbox.ROOT / "node.key"
+SMALL_JOURNAL_BYTES = 1 << 18
 
 USERS = {
     "admin": "~* &* +@all",
@@ -69,6 +70,13 @@ def _namespaces(options: Options) -> list[str]:
             "namespace locks lock: consistency strong"]
 
 
+def _sites(options: Options) -> list[str]:
+    assert options.sites
+    lines = [f"user site on >{PASSWORD} -@all +sitelink", "site-user site", f"site-auth {PASSWORD}"] if options.acl else []
+    lines += [f"site-journal-memory {SMALL_JOURNAL_BYTES}"] if options.sites.spills else []
+    return lines + (["site-timeout 3000"] if options.timing.changed else [])
+
+
 def server_config(options: Options, host_name: str) -> list[str]:
     lines = _listener(options) + PERSISTENCE[options.persistence]
     lines += [f"io-threads {options.io_threads}", "enable-debug-command local"]
@@ -86,6 +94,8 @@ def server_config(options: Options, host_name: str) -> list[str]:
         lines += _namespaces(options)
     if options.queries:
         lines += ["namespace docs doc: ordered yes", "cluster-fanout-queries yes", "cluster-databases 2"]
+    if options.sites:
+        lines += _sites(options)
     if options.elections:
         lines += [f"consistency-group-name {GROUP}"]
     if options.names:

@@ -94,6 +94,11 @@ class Deployment(abc.ABC):
     def servers(self) -> list[Node]:
         return [node for shard in self.shards for node in shard.members]
 
+    @property
+    def entry_points(self) -> list[Node]:
+        """The nodes that the clients of the ledger are configured with."""
+        return self.sentinels or self.servers
+
     def new_node(self, address: str | None = None, sentinel: bool = False) -> Node:
         self._created += 1
         node = Node(f"{'s' if sentinel else 'n'}{self._created}", self.binary, self.options, self.network, self.logs, sentinel,
@@ -193,7 +198,7 @@ class Deployment(abc.ABC):
                 return f"{node} is a replica" + (f" ({info['consistency_state']})" if self.options.voters else "")
             if self.options.levels:
                 node.call("CONSISTENCY", self.options.levels[-1], "SET", key, 1)
-            elif not self.options.voters:
+            elif not self.options.voters or not shard.replicas:
                 return self.write_problem(shard, node)
             elif node.pipeline([("SET", key, 1), ("WAIT", 1, 1000)])[1] < 1:
                 return f"no voter acknowledges the writes of {node}"

@@ -8,10 +8,11 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
-from . import sandbox
+from . import delay_line, sandbox
 
 DOMAIN = "chaos.test"
 HOSTS_FILE_BYTES = 4096
+DELAY_TABLE = 100
 
 
 def write_hosts_file(path: Path, lines: list[str]) -> None:
@@ -79,6 +80,14 @@ class Network:
     def heal(self) -> None:
         self._ip(*(f"rule delete {rule} blackhole" for rule in self._rules))
         self._rules.clear()
+
+    def delay_between(self, groups: list[list[str]], seconds: float) -> delay_line.DelayLine:
+        """Delays the packets between the groups of hosts for the rest of the run. The rules of later partitions take precedence."""
+        line = delay_line.DelayLine(seconds)
+        selectors = [selector for pair in itertools.permutations(groups, 2) for selector in self._selectors(*pair)]
+        self._ip(f"link set {delay_line.DEVICE} up", f"route add default dev {delay_line.DEVICE} table {DELAY_TABLE}",
+                 *(f"rule add {selector} table {DELAY_TABLE}" for selector in selectors))
+        return line
 
     def limit_rate(self, host: str, kilobytes_per_second: int) -> None:
         """Slows the traffic to the host."""

@@ -47,6 +47,7 @@ class Node:
         self.host_name = f"{name}.{DOMAIN}"
         self.socket = sandbox.ROOT / f"{name}.sock"
         self.starts = 0
+        self.environment: dict[str, str] = {}
         self.stalled = False  # by pause() or hung_disk(), so it need not reply
         self._options = options
         self._network = network
@@ -88,7 +89,7 @@ class Node:
             log.write(f"tools/chaos starts {self.binary} {' '.join(arguments)}\n".encode())
             log.flush()
             self._process = subprocess.Popen(command + arguments, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                             cwd=self.volume.path, start_new_session=True)
+                                             cwd=self.volume.path, env=os.environ | self.environment, start_new_session=True)
         self.starts += 1
 
         def problem() -> str | None:

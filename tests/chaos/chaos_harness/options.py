@@ -28,11 +28,24 @@ CONSISTENCY_CHOICES = {
 # With --namespaces. The cache evicts at the server's limit, or at its own.
 NAMESPACE_TOPOLOGIES = ("sentinel-voters", "cluster-voters", "voters", "cluster-voters")
 NAMESPACE_CHOICES = {"cache-limit": ("server", "server", "own")}
+# With --sites. The third site is a voter group, one server with `consistency-voters 1`, or one without voters.
+SITE_CHOICES = {"third-site": ("voters", "single", "plain"), "journal": ("memory", "disk"), "delay-ms": ("5", "40", "100")}
+DEFAULT_SITE = {"persistence": "aof", "io-threads": "1", "snapshot-method": "fork", "journal": "memory"}
 # The options that each control needs.
 CONTROLS = {
     "replica-reads": {"topology": "voters", "consistency-election-timeout": "0"},
     "wait": {"topology": "sentinel"},
 }
+
+
+@dataclasses.dataclass(frozen=True)
+class SiteOptions:
+    third: str
+    spills: bool
+    delay_ms: int
+
+    def __str__(self) -> str:
+        return f"third site {self.third}, delay {self.delay_ms} ms" + (", journal on disk" if self.spills else "")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,6 +67,7 @@ class Options:
     migrations: bool = False  # the nodes are configured for atomic slot migrations
     cache_limit: str | None = None  # with --namespaces
     queries: bool = False
+    sites: SiteOptions | None = None
 
     @property
     def consistency(self) -> bool:
@@ -102,7 +116,7 @@ class Options:
                     self.persistence: self.persistent, "io-threads": self.io_threads > 1, " and ".join(self.levels): self.levels,
                     f"{self.snapshot_method} snapshots": self.snapshot_method != "fork", f"{self.tier} tier": self.tier != "off",
                     "lease reads": self.lease_reads, f"control {self.control}": self.control,
-                    f"{self.cache_limit} cache limit": self.cache_limit}
+                    f"{self.cache_limit} cache limit": self.cache_limit, str(self.sites): self.sites}
         return ", ".join([self.topology] + [name for name, enabled in features.items() if enabled] + [str(self.timing)])
 
 
@@ -141,3 +155,13 @@ def choose_namespace_options(seed: int, fixed: dict[str, str]) -> Options:
     if options.topology not in NAMESPACE_TOPOLOGIES or not options.has_aof or options.tier != "off":
         raise ValueError(f"--namespaces needs three voters, an AOF and no tier; seed {seed} has {options}")
     return dataclasses.replace(options, migrations=options.cluster, cache_limit=(_draw(seed, NAMESPACE_CHOICES) | fixed)["cache-limit"])
+
+
+def choose_site_options(seed: int, fixed: dict[str, str]) -> Options:
+    """The seeds with default timing also have the defaults of persistence, threads and the journal."""
+    value = _draw(seed, {**SITE_CHOICES, "persistence": ("aof", "aof", "aof-always")}) | (DEFAULT_SITE if seed % 3 == 0 else {})
+    value |= {"topology": "voters", "tier": "off", "third-site": SITE_CHOICES["third-site"][(seed + seed // 3) % 3]} | fixed
+    options = choose_options(seed, value)
+    if options.topology != "voters" or not options.has_aof or options.tier != "off":
+        raise ValueError(f"--sites needs the topology voters, an AOF and no tier; seed {seed} has {options}")
+    return dataclasses.replace(options, sites=SiteOptions(value["third-site"], value["journal"] == "disk", int(value["delay-ms"])))

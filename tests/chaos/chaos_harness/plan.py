@@ -6,7 +6,7 @@ import random
 
 from .actions import ACTIONS, crashes, migration
 from .actions.registry import Action
-from .options import TOPOLOGIES, Options, choose_consistency_options, choose_namespace_options, choose_options
+from .options import TOPOLOGIES, Options, choose_consistency_options, choose_namespace_options, choose_options, choose_site_options
 from .timing import at_default
 
 UPGRADE = ["upgrade_some", "kill_primary", "upgrade_rest"]
@@ -15,6 +15,13 @@ RESYNC_FAULTS = ["replica_fails_in_resync"] + ["primary_fails_in_resync"] * 3
 FAILOVERS = ["kill_primary", "pause_primary", "partition_primary", "planned_failover", "restart_primary", "kill_primary_of_slow_replica",
              "power_loss"]
 RESHARDS = ["reshard_back_and_forth", "failover_in_reshard", "crash_in_reshard", "kill_reshard_target", "add_and_remove_shard"]
+SITE_FAULTS = [
+    ["partition_site", "partition_two_sites", "partition_site_one_way", "fail_over_in_partition"],
+    ["kill_primary", "pause_primary", "partition_primary", "planned_failover", "restart_primary", "block_connections_to_primary",
+     "full_primary_disk", "hung_primary_disk", "replica_fails_in_resync"],
+    ["site_power_loss", "power_loss_in_partition", "power_loss"],
+    ["jump_clocks", "exceed_clock_skew", "delay_sites"],
+]
 CONTROL_ACTIONS = {"replica-reads": ["partition_replica_from_primary"], "wait": ["partition_primary"]}
 
 
@@ -79,6 +86,14 @@ def make_query_plan(seed: int, fixed: dict[str, str], names: list[str], steps: i
         raise ValueError("--queries needs a cluster")
     options = dataclasses.replace(options, migrations=True, queries=True)
     return _plan(seed, options, names or _alternate(random.Random(f"{seed}/queries"), options, steps, RESHARDS))
+
+
+def make_site_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int) -> Plan:
+    """Partitions, faults within a site, power losses and faults of time alternate. Consecutive seeds cycle through each kind."""
+    options = choose_site_options(seed, fixed)
+    kinds = zip(range(steps), itertools.cycle(SITE_FAULTS))
+    drawn = [kind[(seed + seed // 9 + step // len(SITE_FAULTS)) % len(kind)] for step, kind in kinds]
+    return _plan(seed, options, names or drawn + (["spill_journals"] if ACTIONS["spill_journals"].applies(options) else []))
 
 
 def _alternate(rng: random.Random, options: Options, steps: int, *more_kinds: list[str]) -> list[str]:

@@ -27,6 +27,8 @@ from .plan import Plan
 from .queries.suite import QuerySuite
 from .replies import ReplyWatch
 from .sentinel_group import SentinelGroup
+from .sites.group import SiteGroup
+from .sites.suite import SiteSuite
 from .snapshot_load import SnapshotLoad
 from .snapshot_settings import SnapshotSettings
 from .tiers import Tiers
@@ -63,12 +65,12 @@ class Run:
         self._tiers = Tiers(plan.seed, plan.options.tier, server)
         settings: list[NodeSettings] = [snapshot_settings, self._tiers]
         arguments = plan.options, older_server or server, directory, self._note, settings
-        self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else
+        self._deployment: Deployment = (Cluster(*arguments) if plan.options.cluster else SiteGroup(*arguments) if plan.options.sites else
                                         SentinelGroup(*arguments) if plan.options.sentinels else VoterGroup(*arguments))
         self._snapshots = SnapshotLoad(self._deployment, plan.seed, directory, self._pace)
         self._replies = ReplyWatch(self._deployment)
         self._ledger = Ledger()
-        has_suite = plan.options.consistency or plan.options.namespaces or plan.options.queries
+        has_suite = plan.options.consistency or plan.options.namespaces or plan.options.queries or plan.options.sites
         client_count = 1 if has_suite else 4 if plan.options.migrations else 2
         clients = [new_redis_py_client(self._deployment) for _ in range(client_count)]
         clients += [IoredisClient(self._deployment, ioredis)] if ioredis else []
@@ -77,12 +79,13 @@ class Run:
         self._consistency = ConsistencySuite(self._deployment, plan.seed) if plan.options.consistency else None
         self._namespaces = NamespaceSuite(self._deployment, plan.seed) if plan.options.namespaces else None
         self._queries = QuerySuite(self._deployment, plan.seed) if plan.options.queries else None
-        suite = self._consistency or self._namespaces or self._queries
+        self._sites = SiteSuite(self._deployment, plan.seed) if isinstance(self._deployment, SiteGroup) else None
+        suite = self._consistency or self._namespaces or self._queries or self._sites
         self._workload = Workload([*writers, *(suite.drivers if suite else [])], self._pace)
 
     def execute(self) -> bool:
         """Prints the steps, and the result as the last line."""
-        suite = self._consistency or self._namespaces or self._queries
+        suite = self._consistency or self._namespaces or self._queries or self._sites
         try:
             self._deployment.create()
             self._snapshots.fill()
@@ -164,6 +167,8 @@ class Run:
             self._namespaces.verify()
         if self._queries and promise is not Promise.NOTHING:
             self._queries.verify(undisturbed_action)
+        if self._sites:
+            self._sites.verify()
         checks.check_replicas(self._deployment)
         self._ledger.verify(checks.read_data(self._deployment), promise)
         self._tiers.check(self._deployment.servers)

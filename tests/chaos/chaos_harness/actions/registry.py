@@ -18,6 +18,7 @@ from ..node import Node
 from ..options import Options
 from ..replies import ReplyWatch
 from ..sentinel_group import SentinelGroup
+from ..sites.group import SiteGroup
 from ..snapshot_load import SnapshotLoad
 from ..time_limits import Failure
 from ..workload import Workload
@@ -46,11 +47,18 @@ class Step:
         assert isinstance(self.deployment, SentinelGroup)
         return self.deployment
 
+    @property
+    def site_group(self) -> SiteGroup:
+        assert isinstance(self.deployment, SiteGroup)
+        return self.deployment
+
     def note(self, text: str) -> None:
         self.deployment.note(text)
 
     def any_shard(self) -> Shard:
-        return self.rng.choice(self.deployment.shards)
+        """One that can fail over, if there is any."""
+        shards = self.deployment.shards
+        return self.rng.choice([shard for shard in shards if shard.replicas] or shards)
 
     def any_replica(self) -> tuple[Shard, Node]:
         shard = self.any_shard()
