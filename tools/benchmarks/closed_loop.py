@@ -14,10 +14,10 @@ from .results import Metrics
 LOAD_TIMEOUT_SECONDS = 600
 
 
-def build_generator() -> str:
-    done = subprocess.run(["cmake", "--build", RELEASE, "--target", "keel_bench_closed_loop"], stdout=sys.stderr)
+def build_generator(target: str = "keel_bench_closed_loop") -> str:
+    done = subprocess.run(["cmake", "--build", RELEASE, "--target", target], stdout=sys.stderr)
     require(done.returncode == 0, "the load generator could not be built; run tools/start --build-only first")
-    return os.path.join(RELEASE, "tools", "keel_bench_closed_loop")
+    return os.path.join(RELEASE, "tools", target)
 
 
 def run_load(command: Sequence[object], environment: Optional[dict[str, str]] = None) -> Metrics:

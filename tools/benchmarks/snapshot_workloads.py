@@ -3,18 +3,16 @@
 
 The server's threads run on the first core. The snapshot's child process or thread, and all clients, run on the last.
 """
-import json
-import os
 import random
 import subprocess
 import sys
 import time
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from threading import Event
-from typing import Callable, Dict, Iterator, List
+from typing import Callable, ContextManager, Dict, Iterator, List
 
+from . import open_loop
 from .checks import wait_until
 from .machine import LOAD_CORE, SERVER_CORE
 from .node import Node
@@ -101,36 +99,9 @@ def read_array(server: Server, elements: int, *command: object) -> None:
 
 
 # --- loads ---
-def set_real_time_priority(pid: int) -> None:
-    """So that the snapshot, which shares a core with the load generator, does not delay it."""
-    try:
-        os.sched_setscheduler(pid, os.SCHED_FIFO, os.sched_param(1))
-    except PermissionError:
-        warnings.warn("real-time priority is not permitted: latencies include the load generator's waits for its core")
-
-
-@contextmanager
-def open_loop_load(server: Server, generator: str) -> Iterator[Dict[str, float]]:
-    """GETs and SETs of random keys during the block. Afterwards the dictionary has the results of keel_bench_load."""
-    options = {"port": server.port, "server-pid": server.pid, "rate": RATE, "seconds": 3600, "clients": 8, "sets": 50,
-               "keys": server.keys, "key-digits": 1, "size": VALUE_BYTES, "sleep": 1}
-    results: Dict[str, float] = {}
-    connections = int(server.info("stats")["total_connections_received"]) + options["clients"]
-    with subprocess.Popen([generator, *(text for name, value in options.items() for text in ("--" + name, str(value)))],
-                          stdout=subprocess.PIPE) as process:
-        try:
-            set_real_time_priority(process.pid)
-            wait_until("the load generator", lambda: process.poll() is not None
-                       or int(server.info("stats")["total_connections_received"]) >= connections)
-            yield results
-        finally:
-            process.terminate()
-        output = process.communicate()[0]
-    if process.returncode != 0:
-        raise SystemExit("%s exited with %d; if it is out of date, delete it" % (generator, process.returncode))
-    results.update(json.loads(output))
-    if results["errors"]:
-        raise SystemExit("%d requests of the load generator failed" % results["errors"])
+def open_loop_load(server: Server, generator: str) -> ContextManager[Dict[str, float]]:
+    options = {"port": server.port, "server-pid": server.pid, "rate": RATE, "keys": server.keys, "key-digits": 1, "size": VALUE_BYTES}
+    return open_loop.running(generator, options, lambda: int(server.info("stats")["total_connections_received"]))
 
 
 @contextmanager
