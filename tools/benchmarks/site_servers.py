@@ -17,7 +17,6 @@ from .results import Metrics
 TIMEOUT_S = 4 * 3600
 RANDOM = "__rand_int__"  # redis-benchmark replaces each with a number of 12 digits
 VALUE = RANDOM * 8
-CLIENT_RATE = 5000
 
 
 class AofServer(PinnedServer):
@@ -42,8 +41,8 @@ class AofServer(PinnedServer):
         calls = parse_info(call(self.port, "INFO", "commandstats"))[f"cmdstat_{request[0]}".lower()]
         return int(calls.split(",")[0].removeprefix("calls="))
 
-    def client_load(self, generator: str) -> ContextManager[Metrics]:
-        options = {"port": self.port, "rate": CLIENT_RATE, "keys": 10_000, "size": len(VALUE)}
+    def client_load(self, generator: str, rate: int) -> ContextManager[Metrics]:
+        options = {"port": self.port, "rate": rate, "keys": 10_000, "size": len(VALUE)}
         own = itertools.count()  # each INFO opens a connection
         return open_loop.running(generator, options, lambda: self.number("stats", "total_connections_received") - next(own))
 

@@ -6,7 +6,7 @@ cpu         CPU time per request of all threads and children, until the history 
 visibility  from a SET to its keyspace notification at the other site, through a proxy that delays the records. Beside it:
             a PING through that proxy, and an append of 4 KiB with fdatasync.
 catch-up    both sites take a million writes during a partition. The times count from its end. Until the sites are equal,
-            an open-loop client sends 5,000 GETs and SETs of shared keys per second to the first site.
+            an open-loop client sends --rate GETs and SETs of shared keys per second to the first site.
 absent      one site takes --writes SETs during a partition, and restarts before the other one catches up.
             A day at 1,000 writes per second is --writes 86400000.
 
@@ -26,7 +26,7 @@ from .options import add_server_options, find_servers, positive
 from .pinned_server import rewrite_aofs
 from .resp import Request, expect
 from .results import print_markdown_table
-from .site_servers import CLIENT_RATE, RANDOM, VALUE, AofServer, ReplicatedPair, SitePair
+from .site_servers import RANDOM, VALUE, AofServer, ReplicatedPair, SitePair
 from .site_visibility import DelayProxy, time_fsyncs, time_pings, time_visibility
 
 SET = ("SET", "key:" + RANDOM, VALUE, "EX", 86400)
@@ -84,7 +84,7 @@ def quantiles(times: list[float]) -> str:
 
 def measure_visibility(options: argparse.Namespace) -> None:
     rows = []
-    for delay_ms, rate in itertools.product((0, options.delay), (0, CLIENT_RATE)):
+    for delay_ms, rate in itertools.product((0, options.delay), (0, options.rate)):
         with ExitStack() as stack:
             pair = SitePair(stack, options.server)
             proxy = DelayProxy(stack, pair.eu.port, delay_ms)
@@ -92,7 +92,7 @@ def measure_visibility(options: argparse.Namespace) -> None:
             pair.connect(proxy.port)
             pair.settle()
             if rate:
-                stack.enter_context(pair.eu.client_load(options.generator))
+                stack.enter_context(pair.eu.client_load(options.generator, rate))
             times = time_pings(proxy.port), time_fsyncs(pair.eu.directory), time_visibility(pair, scaled(options, 1000))
             rows.append([str(delay_ms), str(rate), *map(quantiles, times)])
     print_markdown_table(["delay, ms", "other requests per second", "network, p50 / p99 in ms", "fsync", "visible"], rows)
@@ -102,7 +102,7 @@ def catch_up(options: argparse.Namespace, pair: SitePair) -> list[str]:
     """Ends the partition. Returns the cells below CATCH_UP_HEADER."""
     for server in pair.servers:
         server.wait_for_children()
-    with pair.eu.client_load(options.generator) as load:
+    with pair.eu.client_load(options.generator, options.rate) as load:
         began = time.monotonic()
         pair.connect()
         pair.wait_for_writes()
@@ -162,6 +162,7 @@ def main(arguments: list[str]) -> int:
     add("--scale", type=float, default=1, help="multiplies the default numbers of requests and keys")
     add("--rounds", type=positive, default=3, help="of cpu (default: 3)")
     add("--delay", type=positive, default=25, metavar="MS", help="of visibility (default: 25)")
+    add("--rate", type=positive, default=5000, help="requests per second of the open-loop client (default: 5,000)")
     add("--writes", type=positive, help="of absent (default: 3,000,000)")
     add("--keys", type=positive, help="of absent (default: 500,000)")
     add("--generator", metavar="BINARY", help="keel_bench_load (default: build it)")
