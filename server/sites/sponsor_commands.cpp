@@ -9,6 +9,7 @@
 
 #include "persistence/forkless/forkless_source.h"
 #include "protocol/base/log.h"
+#include "server/core/scheduler.h"
 #include "server/session/sessions.h"
 #include "server/sites/copy_writer.h"
 #include "server/sites/handlers.h"
@@ -31,6 +32,7 @@ class CopySender final : public SiteTask {
     void write_reply(Reply& out) override { out.ok(); }
 
   private:
+    Result<Progress> await_durability(std::int64_t now_us);
     Status start_snapshot();
     Status poll_snapshot();
     Progress send_frame(Session& client);
@@ -41,6 +43,7 @@ class CopySender final : public SiteTask {
     std::shared_ptr<SnapshotChunkQueue> frames_;  // null before the moment
     int snapshot_id_ = 0;                         // 0 unless it is running
     std::uint64_t journal_end_ = 0;               // at the moment
+    std::int64_t timeout_us_ = kNeverUs;          // of the wait for durability
 };
 
 CopySender::~CopySender() {
@@ -50,7 +53,7 @@ CopySender::~CopySender() {
     static_cast<void>(deps_.source.wait(snapshot_id_));
 }
 
-Result<Progress> CopySender::step(Session* client, std::int64_t /*now_us*/) {
+Result<Progress> CopySender::step(Session* client, std::int64_t now_us) {
     KEEL_TRY(const SiteLinks* const links, service_.working_links());
     const Group& group = service_.site()->group();
     const Member* const member = group.find(joiner_);
@@ -59,13 +62,22 @@ Result<Progress> CopySender::step(Session* client, std::int64_t /*now_us*/) {
     if (!member->is_active()) return Error{fmt::format("site '{}' was removed with SITE FORGET", member->name)};
     if (frames_ == nullptr) {
         // A snapshot would delay the resynchronization of a voter that durability may depend on.
-        if (deps_.source.running() || !links->durable().vector.covers(Stamp{member->joined, joiner_}))
-            return Progress::waits;
+        if (!links->durable().vector.covers(Stamp{member->joined, joiner_})) return await_durability(now_us);
+        timeout_us_ = kNeverUs;
+        if (deps_.source.running()) return Progress::waits;
         KEEL_TRY(start_snapshot());
         log_notice("Sending the shared keys to site '{}'", member->name);
     }
     KEEL_TRY(poll_snapshot());
-    return links->durable().position >= journal_end_ ? send_frame(*client) : Progress::waits;
+    if (links->durable().position < journal_end_) return await_durability(now_us);
+    return send_frame(*client);
+}
+
+// The joiner receives keepalives, so it would wait indefinitely.
+Result<Progress> CopySender::await_durability(std::int64_t now_us) {
+    timeout_us_ = std::min(timeout_us_, time_after_us(now_us, deps_.settings.sites.timeout_ms));
+    if (now_us < timeout_us_) return Progress::waits;
+    return Error{"the site's writes were not on disk within site-timeout. Check its AOF and those of its voters"};
 }
 
 Status CopySender::start_snapshot() {

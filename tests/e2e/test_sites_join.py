@@ -193,6 +193,16 @@ def test_a_joiner_with_voters_repeats_the_join_after_a_failover(start):
     assert_equal_digests(group)
 
 
+def test_a_sponsor_sends_no_copy_that_it_could_lose(start):
+    group = SiteGroup(start)
+    eu, us = group.add(config={"site-timeout": 1000}, voters=3), group.add()
+    for replica in eu.servers[1:]:
+        assert ask(replica, "CONFIG", "SET", "appendonly", "no") == "OK"
+    assert eu("SITE", "CREATE", "s:") == eu("SET", "s:k", 1) == "OK"
+    assert_error(us("SITE", "JOIN", "eu"), "not on disk")
+    assert us("DBSIZE") == 0
+
+
 def test_a_join_waits_for_another_snapshot_and_outlasts_its_client(start):
     eu, us = sponsor_and_joiner(start)
     eu("SET", "s:k", 1)
