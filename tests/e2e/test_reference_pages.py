@@ -16,7 +16,8 @@ pytestmark = keel_only
 
 ADD_FIELDS = "declare these fields in server/metrics/catalog/, and regenerate docs/reference/info.md"
 # Log messages, file signatures, options and a time zone that look like an error reply.
-NOT_ERROR_CODES = {"AOF", "EIP:", "HYLL", "KEEPEXPIRED", "RECOMPUTE", "REDIS", "TLS", "UTC", "VALKEY", "WARNING:", "ZONERULES"}
+NOT_ERROR_CODES = {"AOF", "EIP:", "HYLL", "KEEPEXPIRED", "PART", "RECOMPUTE", "REDIS", "SITE", "TLS", "UTC",
+                   "VALKEY", "WARNING:", "ZONERULES"}
 
 
 def source_without(*paths):

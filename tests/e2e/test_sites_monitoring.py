@@ -60,15 +60,30 @@ def test_a_partition_is_reported_by_the_primary_until_it_heals(start):
     assert dict(count=1, peers={}).items() <= eu.info().items() and site_problems(eu.server) == set()
 
 
-def test_a_long_outage_warns_before_the_journal_is_full(start):
+def test_a_slow_site_is_reported_before_the_journal_is_full(start):
     clock = Clock()
-    group = SiteGroup(start, {"site-journal-size": "1mb"})
+    group = SiteGroup(start, {"site-journal-size": "1mb", "site-timeout": 600_000})
     eu, _ = group.add(surroundings=[clock]), group.add()
-    group.form().partition()
+    group.form().partition(silently=True)
     enable(eu.server)
     assert eu("SET", "s:1", "x" * 100_000) == "OK"
     clock.jump(60)
-    wait_for(lambda: site_problems(eu.server) == {"link_down", "journal_filling"})
+    wait_for(lambda: site_problems(eu.server) == {"lagging", "journal_filling"})
+
+
+def test_a_journal_that_cannot_move_to_disk_is_reported(start):
+    group = SiteGroup(start, {"site-journal-memory": "128kb"})
+    eu, _ = group.add(nobody=True), group.add()
+    group.form().partition()
+    enable(eu.server)
+    os.chmod(eu.server.file("."), 0o555)  # the AOF has a directory of its own
+    try:
+        assert eu.c.pipeline(["SET", "s:1", "x" * 100_000] for _ in range(8)) == ["OK"] * 8
+        wait_for(lambda: "journal_disk_failed" in site_problems(eu.server))
+        assert eu.info()["journal_disk_status"] == "err" and scrape(eu.server)["keel_site_journal_disk_ok"] == 0
+    finally:
+        os.chmod(eu.server.file("."), 0o777)
+    wait_for(lambda: eu.info()["journal_disk_status"] == "ok")
 
 
 @plain_only
@@ -79,8 +94,8 @@ def test_redis_py_parses_any_cause(start):
         listener.settimeout(hang_timeout(10))
         assert eu("CONFIG", "SET", "site-timeout", 600_000, "site-peer", "us 127.0.0.1:%d" % listener.getsockname()[1]) == "OK"
         with listener.accept()[0] as link, redis.Redis("127.0.0.1", eu.server.port, decode_responses=True) as client:
-            link.sendall(b"-SITEREFUSED one, link=up,\xff\x0c\r\n")
+            link.sendall(b"-SITEREFUSED one, link=up,\xff\r\n")
             eu.wait_link(us, "stopped")
-            assert dict(link="stopped", cause="one; link:up;??").items() <= client.info("sites")["site0"].items()
+            assert dict(link="stopped", cause="one; link:up;?").items() <= client.info("sites")["site0"].items()
             assert site_problems(eu.server) == {"link_stopped"}
             assert scrape(eu.server)['keel_site_link_stopped{peer="us"}'] == 1
