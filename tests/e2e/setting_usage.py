@@ -20,6 +20,7 @@ Read = collections.namedtuple("Read", "path copied_to")
 SPECIAL = {
     "backing-store": ("BackingStoreSettings", "all"),
     "namespace": ("NamespaceList", "all"),
+    "site-peer": ("SiteSettings", "peers"),
     "bind": ("Network", "bind"),
     "client-output-buffer-limit": ("Clients", "normal_output"),
     "consistency-user": ("Replication", "user_levels"),

@@ -3,7 +3,7 @@
 import os
 import socket
 
-import redis
+import pytest
 
 from group import QUICK, replica_of
 from keel import hang_timeout, keel_only, plain_only, wait_for
@@ -88,6 +88,7 @@ def test_a_journal_that_cannot_move_to_disk_is_reported(start):
 
 @plain_only
 def test_redis_py_parses_any_cause(start):
+    redis = pytest.importorskip("redis")
     eu, us = form_group(start)
     enable(eu.server)
     with socket.create_server(("127.0.0.1", 0)) as listener:

@@ -36,6 +36,7 @@ def mismatches(server):
     ("site-peer", "us localhost 6379", "expected HOST:PORT"),
     ("site-peer", "us ::1:6379", "[IPV6]:PORT"),
     ("site-peer", "us [::1]", "[IPV6]:PORT"),
+    ("site-peer", "us [::1\0\nport]:1", "[IPV6]:PORT"),
     ("site-peer", "us :6379", "expected HOST:PORT"),
     ("site-peer", "us redis://localhost:1", "expected HOST:PORT"),
     ("site-peer", "us localhost:1,localhost:2", "expected HOST:PORT"),
