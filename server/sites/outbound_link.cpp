@@ -14,7 +14,7 @@ Session* OutboundLink::session() const {
 }
 
 std::int64_t OutboundLink::next_work_us(const JournalMark& durable, std::int64_t now_us) const {
-    constexpr std::size_t kMaxUnsentBytes = std::size_t{64} << 10;
+    constexpr std::size_t kMaxUnsentBytes = std::size_t{256} << 10;
     const Session* const client = session();
     if (client == nullptr || client->output.bytes() > kMaxUnsentBytes) return kNeverUs;
     return sender_.has_more(durable) && !read_ahead_.is_waiting() ? now_us : keepalive_us_;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Sends the durable journal to a client that has called SITELINK FOLLOW, as an endless sequence of bulk strings. Each is a
-// compressed frame. The link stays at most one frame ahead of the socket, so a slow receiver costs no memory.
+// compressed frame. The link stays a few frames ahead of the socket, however slow the receiver is.
 #pragma once
 
 #include "replication/sites/link.h"

@@ -42,12 +42,17 @@ void SiteLinks::receive(SharedData& data, std::int64_t end_us) {
 }
 
 bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill) {
+    constexpr std::int64_t kSliceUs = 500;
+    const std::int64_t end_us = deps_.clock.steady_us() + kSliceUs;
     bool has_output = durable_.update(site_, now_us);
     outbound_.remove_if([](const OutboundLink& link) { return link.session() == nullptr; });
     for (OutboundLink& link : outbound_) {
-        if (link.next_work_us(durable(), now_us) > now_us) continue;
-        send_frame(link, spill);
-        has_output = true;
+        // One frame in each iteration would fall behind clients that pipeline.
+        while (link.next_work_us(durable(), now_us) <= now_us) {
+            send_frame(link, spill);
+            has_output = true;
+            if (deps_.clock.steady_us() >= end_us) break;
+        }
     }
     return has_output;
 }
