@@ -7,8 +7,7 @@ import pytest
 from chaos_harness.sites import group
 from chaos_harness.violation import Check
 
-SMALL_GROUP = ["--sites", "--seeds=1", "--set=third-site=plain", "--set=timing=fast", "--set=consistency-election-timeout=2000",
-               "--set=tls=no", "--set=io-threads=1"]
+SMALL_GROUP = ["--sites", "--seeds=1", "--set=third-site=plain", "--set=timing=fast", "--set=tls=no", "--set=io-threads=1"]
 
 
 @pytest.fixture(autouse=True)
