@@ -93,6 +93,13 @@ std::string Greeting::encode() const {
     return out;
 }
 
+bool Greeting::continues(const Greeting& other) const {
+    const auto has = [this](const Restart& restart) {
+        return restart.stamp.time <= stable || std::ranges::binary_search(restarts, restart);
+    };
+    return site == other.site && stable >= other.stable && std::ranges::all_of(other.restarts, has);
+}
+
 Status check_peer(const Group& group, const Greeting& peer) {
     const Bytes own_name = group.self().name;
     if (peer.group != group.id())
@@ -111,10 +118,7 @@ Status check_peer(const Group& group, const Greeting& peer) {
     return Error{fmt::format("two sites have the name '{0}'. Run SITE FORGET {0}, and join them again", member->name)};
 }
 
-Sender::Sender(const Greeting& receiver)
-    : known_(receiver.vector), greeted_{receiver.vector.of(receiver.site), receiver.site} {
-    known_.raise(Stamp{kMaxTime, receiver.site});
-}
+Sender::Sender(const Greeting& receiver) : known_(receiver.vector) { known_.raise(Stamp{kMaxTime, receiver.site}); }
 
 bool Sender::append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch) {
     constexpr int kMaxSkippedChunks = 256;

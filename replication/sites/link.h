@@ -33,6 +33,8 @@ struct Greeting {
     // Removes it from the front of `input`.
     [[nodiscard]] static Result<Greeting> take(Bytes& input);
     [[nodiscard]] std::string encode() const;
+    // Whether it is from the same site, and certainly not from before a restore that preceded `other`.
+    [[nodiscard]] bool continues(const Greeting& other) const;
 };
 
 // Whether the author of the greeting is another active site of the same group.
@@ -53,18 +55,14 @@ class Sender {
 
     explicit Sender(const Greeting& receiver);
 
-    // The receiver has these records, and cannot lose them. A report from before its greeting is ignored, because it can
-    // have been restored from a backup since.
-    void skip(const VersionVector& known) {
-        if (known.covers(greeted_)) known_.raise(known);
-    }
+    // The receiver has these records, and cannot lose them. They must be from a frame that continues() its greeting.
+    void skip(const VersionVector& known) { known_.raise(known); }
     // Appends the next records, from one chunk at most. Returns false if it waits for `fetch`.
     bool append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch);
     [[nodiscard]] bool has_more(const JournalMark& durable) const { return position_ < durable.position; }
 
   private:
     VersionVector known_;
-    Stamp greeted_;  // the receiver's own last record at its greeting
     std::uint64_t position_ = 0;
 };
 

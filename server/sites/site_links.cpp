@@ -62,7 +62,7 @@ void SiteLinks::send_frame(OutboundLink& link, JournalSpill& spill) {
         return link.end(kRefusedCode, valid.error().text());
     Bytes complaint = durable_.obstacle();
     if (const InboundLink* const opposite = inbound_from(*site_.group().find(link.receiver().site))) {
-        if (opposite->sender().site == link.receiver().site) link.skip(opposite->sender().vector);
+        if (opposite->sender().continues(link.receiver())) link.skip(opposite->sender().vector);
         if (opposite->state() == LinkState::stopped) complaint = opposite->cause();
     }
     link.send_frame(site_, durable(), complaint, spill);

@@ -45,7 +45,7 @@ bool Link::send(const Link& opposite) {
     if (!sender_) connect();
     if (sender_ && !check_peer(from_.group(), greeting_)) sender_.reset();
     if (!sender_) return false;
-    if (opposite.to_generation_ == from_generation_ && opposite.report_.site == greeting_.site)
+    if (opposite.to_generation_ == from_generation_ && opposite.report_.continues(greeting_))
         sender_->skip(opposite.report_.vector);
 
     const JournalMark durable = from_.sendable();
