@@ -32,8 +32,9 @@ add_library(keel_client STATIC ${client})
 target_link_libraries(keel_client PUBLIC keel_protocol keel_options OpenSSL::SSL PRIVATE keel_data_tool_options)
 keel_join_sources(keel_client)
 
-add_library(keel_rdb_checker STATIC rdb_checker/checker.cpp rdb_checker/inventory.cpp rdb_checker/search_report.cpp)
-target_link_libraries(keel_rdb_checker PUBLIC keel_persistence keel_options PRIVATE keel_data_tool_options)
+add_library(keel_rdb_checker STATIC rdb_checker/checker.cpp rdb_checker/inventory.cpp rdb_checker/search_report.cpp
+                                    rdb_checker/site_report.cpp)
+target_link_libraries(keel_rdb_checker PUBLIC keel_replication keel_options PRIVATE keel_data_tool_options)
 keel_join_sources(keel_rdb_checker)
 
 # Checks append-only logs, and cuts a bad end off; checks snapshots, and says what is in them.

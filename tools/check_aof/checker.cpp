@@ -226,6 +226,14 @@ bool Checker::replay(const aof::Manifest& manifest) {
         replay_incomplete_ = "an incremental file depends on the files before it. Check the manifest instead";
     else if (const Status replayed = dry_run_(folder, manifest, on_failure); !replayed)
         replay_incomplete_ = replayed.error().text();
+    // Unlike the other causes, this one does not depend on the server's settings.
+    if (replay_incomplete_.starts_with("'site|apply' failed")) {
+        trouble_ = "The AOF is not valid, and no server loads it: " + std::exchange(replay_incomplete_, {});
+        for (Report& report : reports_) {
+            if (!is_log_ || trouble_.find(report.name) != std::string::npos) report.status = "invalid";
+        }
+        return false;
+    }
     print_verdicts();
     if (!replay_incomplete_.empty()) say("Not all commands were replayed: {}", replay_incomplete_);
     if (failures == 0) return true;

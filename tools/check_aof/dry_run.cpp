@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include <filesystem>
+
 #include "conf/config.h"
 #include "conf/settings.h"
 #include "protocol/base/log.h"
@@ -23,6 +25,8 @@ Status dry_run(const aof::Folder& folder, const aof::Manifest& manifest,
     Config config{machine, "keel-check-aof"};
     config.edit().process.databases = kDatabases;
     config.edit().scripting.busy_reply_ms = 0;  // there are no clients to serve during a slow script
+    std::error_code unusable;                   // the journal of a site then stays in memory
+    config.edit().process.directory = std::filesystem::temp_directory_path(unusable);
     Server server{config, clock, {}};
     const LoadingScope loading{server.loading, 0};  // as at startup, FUNCTION LOAD has no time limit
     LogApplier applier{server.replay_deps};

@@ -243,6 +243,7 @@ void Checker::say_summary() {
     for (const auto& [index, bytes] : inventory_.indexes())
         say("[info] search index {} of database {}, {} bytes of graphs", quoted(index.second), index.first, bytes);
     for (const std::string& note : inventory_.search().notes) say("{}", note);
+    if (inventory_.site().is_site()) say("[info] {}", inventory_.site().text());
     if (total.keys == 0) return;
     say("\n{:<8} {:>12} {:>12} {:>14} {:>15}", "database", "keys", "expiring", "elements", "bytes");
     for (const auto& [db, sum] : inventory_.databases())
@@ -294,6 +295,7 @@ void Checker::say_json() {
                                       json_text(index.second), bytes));
     }
     out += fmt::format("  \"indexes\": {},\n", json_list(indexes));
+    if (inventory_.site().is_site()) out += fmt::format("  \"site\": {},\n", inventory_.site().json());
     out += fmt::format("  {}, \"expired\": {}, \"empty\": {},\n", json_sum(inventory_.total()), inventory_.expired(),
                        empty_);
     out += json_sums() + json_biggest() + "}\n";

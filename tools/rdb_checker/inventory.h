@@ -18,6 +18,7 @@
 
 #include "persistence/rdb/snapshot_loader.h"
 #include "tools/rdb_checker/search_report.h"
+#include "tools/rdb_checker/site_report.h"
 
 namespace keel::check_rdb {
 
@@ -57,6 +58,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     Status on_key(const rdb::StoredKey& key) override;
     Status add_library(Bytes code) override;
     void on_index_field(Bytes name, Bytes value) override;
+    Status on_site_part(Bytes part) override { return site_.add(part); }
 
     [[nodiscard]] Sum total() const;
     [[nodiscard]] std::uint64_t expired() const { return expired_; }
@@ -66,6 +68,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     [[nodiscard]] const std::vector<Library>& libraries() const { return libraries_; }
     [[nodiscard]] const Indexes& indexes() const { return indexes_; }
     [[nodiscard]] const SearchReport& search() const { return search_; }
+    [[nodiscard]] const SiteReport& site() const { return site_; }
     // The biggest first. Ends the gathering.
     [[nodiscard]] const std::vector<BigKey>& biggest();
 
@@ -89,6 +92,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     std::vector<Library> libraries_;
     Indexes indexes_;
     SearchReport search_;
+    SiteReport site_;
     std::vector<BigKey> biggest_;  // a heap: the smallest is in front
     std::vector<Seen> seen_;
     std::string last_name_;  // of seen_.back()

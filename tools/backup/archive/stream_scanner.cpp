@@ -123,6 +123,7 @@ StreamItem StreamScanner::classify() {
         return {Kind::bookkeeping};
     }
     if (is("replconf") || is("publish") || is("spublish")) return {Kind::transient};
+    if (is("site")) return {Kind::transient};  // changes only the journal, which no restore carries
     if (is("flushall")) return {Kind::flushall};
     if (is("flushdb")) return {Kind::flushdb};
     if (is("ft._merge")) return {.kind = Kind::write, .has_search_definitions = true};

@@ -159,7 +159,7 @@ bool KeyCopier::record_outcome(const Key& key, const ReplyValue& reply) {
         mode_.replace ? report_.add_replaced(key.name) : report_.add_kept();
     else if (text.starts_with("ERR not allowed on a key of backing store"))
         report_.add_backed(key.name, key.has_ttl);
-    else if (text.starts_with("ERR ") || text.starts_with("NOPERM "))
+    else if (text.starts_with("ERR ") || text.starts_with("NOPERM ") || text.starts_with("NOMERGE "))
         report_.add_rejected(key.name, text);
     else
         return false;
