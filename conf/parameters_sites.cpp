@@ -130,7 +130,7 @@ void add_site_rows(Rows& rows) {
                           "Uncompressed size of the changes kept for other sites at which writes to shared keys get "
                           "SITEFULL."));
     rows.push_back(memory("site-journal-memory", kSiteSetting<&SiteSettings::journal_memory_bytes>, {0, kMaxLong}, {},
-                          "Size of the part of the journal that stays in memory. Older changes move to disk."));
+                          "Bytes of the journal that stay in memory, at least 128kb. Older changes move to disk."));
     rows.push_back(integer("site-max-clock-skew", kSiteSetting<&SiteSettings::max_clock_skew_ms>, {0, kMaxInt}, {},
                            "Milliseconds by which another site's clock may be ahead before its link stops."));
     rows.push_back(integer("site-timeout", kSiteSetting<&SiteSettings::timeout_ms>, {1000, kMaxInt}, {},

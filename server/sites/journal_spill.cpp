@@ -35,7 +35,9 @@ JournalSpill::~JournalSpill() { thread_.reset(); }
 
 std::uint64_t JournalSpill::excess_bytes() const {
     const std::uint64_t bytes = site_.get() == nullptr ? 0 : site_->journal().memory_bytes();
-    return bytes - std::min(bytes, deps_.settings.sites.journal_memory_bytes);
+    // With less, the heartbeats of an idle group would spill, and keep the last segment open.
+    const auto limit = std::max<std::uint64_t>(deps_.settings.sites.journal_memory_bytes, Journal::kChunkBytes);
+    return bytes - std::min(bytes, limit);
 }
 
 bool JournalSpill::is_behind() const {
