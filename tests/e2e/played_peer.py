@@ -66,8 +66,8 @@ class PlayedPrimary:
         if self.link:
             self.link.close()
 
-    def accept(self, continues=False):
-        """Completes the handshake: with an empty snapshot, or as a promoted replica that continues the replica's history."""
+    def accept(self, continues=False, snapshot=None):
+        """Completes the handshake: with a snapshot (empty by default), or as a promoted replica that continues the history."""
         self.link, _ = self.listener.accept()
         self.link.settimeout(hang_timeout(60))
         with self.link.makefile("rb") as requests:
@@ -79,7 +79,7 @@ class PlayedPrimary:
             self.offset = int(request[2]) - 1
             self.link.sendall(b"+CONTINUE %s\r\n" % REPLID)
         else:
-            snapshot = empty_snapshot(self.peer)
+            snapshot = snapshot or empty_snapshot(self.peer)
             self.link.sendall(b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (REPLID, len(snapshot), snapshot))
 
     def send(self, commands, *replicas):
