@@ -41,6 +41,7 @@
 #include "server/process/version.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/sites/site_service.h"
 #include "server/setting_hooks.h"
 #include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
@@ -187,6 +188,7 @@ int serve(Config& config, ProcessFacts facts) {
     const Status loaded = settings.aof.enabled ? server.append_log.load() : server.snapshots.load();
     if (!loaded && !server.loop.stopped()) return fail_logged(loaded.error().text());
     if (loaded) {
+        if (const Status valid = server.sites->site().end_startup(); !valid) return fail_logged(valid.error().text());
         if (const Status begun = server.replicator.begin(); !begun) return fail_logged(begun.error().text());
         if (const Status begun = server.cluster ? server.cluster->begin() : Status{}; !begun)
             return fail_logged(begun.error().text());

@@ -28,6 +28,7 @@
 #include "server/process/process.h"
 #include "server/process/start_checks.h"
 #include "server/server.h"
+#include "server/sites/shareable.h"
 #include "server/stores/backing_stores.h"
 
 namespace keel {
@@ -242,6 +243,8 @@ void follow_settings(Server& server) {
         return check_namespace_settings(server.settings, server.role.is_replica);
     });
     server.config.on_change({"site-name", "site-peer"}, [&server] { return checks::sites_outside_cluster(server.settings); });
+    server.config.on_change({"backing-store", "namespace"},
+                            [&server] { return sites::check_key_owners(server.settings, server.keyspace.shared); });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
         if (server.shares_keys) return Error{"a site needs its AOF. Run SITE LEAVE first"};

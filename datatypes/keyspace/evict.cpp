@@ -189,7 +189,8 @@ bool Evictor::evict_one() {
     } while (find_candidates());
     // Keys with a deadline may be too few among the others to be met.
     if (volatile_only() && !is_limited) return evict_next_due();
-    return (is_limited || !keyspace_.pinned.empty() || keyspace_.shared.any()) && (evict_next_due() || (search_among_pinned() && evict_one()));
+    const bool has_exceptions = is_limited || !keyspace_.pinned.empty() || keyspace_.shared.any();
+    return has_exceptions && (evict_next_due() || (search_among_pinned() && evict_one()));
 }
 
 // For the few keys that may be evicted. If there are none, the search is not repeated for each refused write.
@@ -288,7 +289,7 @@ std::vector<Evictor::Sample> Evictor::look_at_segments() {
         bool empty = true;  // as many are beside a child, when a table does not shrink
         const bool hides_keys = keyspace_.hidden_slots() != nullptr;
         const bool needs_deadline = volatile_only();
-        const bool pins_keys = !keyspace_.pinned.empty();
+        const bool pins_keys = !keyspace_.pinned.empty() || keyspace_.shared.any();
         const bool is_limited = is_limited_by_rows();
         const bool has_exceptions = pins_keys || is_limited;
         table->each_of(segment_++, [&](Entry* entry) {

@@ -60,7 +60,10 @@ bool may_reach_prefix(const Keyspace& keyspace, int db, const Command& command, 
     return index == nullptr || overlaps(*index, prefix);
 }
 
-Status check_deletable(const Index& index, const SettingsView& settings) {
+Status check_deletable(const Keyspace& keyspace, const Index& index, const SettingsView& settings) {
+    const auto is_covered = [&index](Bytes prefix) { return overlaps(index, prefix); };
+    if (index.db().index() == 0 && std::ranges::any_of(keyspace.shared.prefixes, is_covered))
+        return Error{"NOMERGE the index covers keys shared between sites. Delete its documents with DEL"};
     for (const StoreSettings& store : settings.stores.all) {
         if (store.db == index.db().index() && overlaps(index, store.prefix)) {
             return Error{fmt::format(

@@ -28,7 +28,8 @@ class Index;
                                     std::span<const Bytes> arguments, Bytes prefix);
 
 // Fails if the index covers keys of a backing store: only the rows that happen to be cached would be deleted.
-Status check_deletable(const Index& index, const SettingsView& settings);
+// Likewise for shared keys, whose deletion would not reach the other sites.
+Status check_deletable(const Keyspace& keyspace, const Index& index, const SettingsView& settings);
 // The keys that a query for `*` would return. It does not wait for a scan. Fails if the tier cannot read a value.
 Result<std::vector<std::string>> list_documents(Keyspace& keyspace, Index& index);
 // Deletes and propagates them. With `by_slot`, each propagated command has one slot, as a slot migration requires.

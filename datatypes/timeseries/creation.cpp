@@ -74,6 +74,8 @@ Result<Series*> create_series_with_rules(Context& cx, const Key& key, const Writ
     for (const DefaultRule& rule : rules) {
         if (const auto destination = default_destination(cx, key.text, rule)) {
             KEEL_TRY(cx.key_access().require(*destination, Use::insert));
+            if (cx.keyspace.shared.contains(cx.db().index(), *destination))
+                return Error{"NOMERGE ts-compaction-policy would create a key that is shared between sites"};
         }
     }
     KEEL_TRY(Series* const series, create_series(cx, key, options));

@@ -19,6 +19,7 @@
 #include "server/debug/populate.h"
 #include "server/debug/tier_faults.h"
 #include "server/server.h"
+#include "server/sites/shareable.h"
 
 namespace keel {
 
@@ -237,6 +238,8 @@ Status DebugCommands::populate(Context& cx) {
     KEEL_TRY(cx.args.done());
     if (count < 0 || size < 0) return errors::kMustBePositive;
     if (server_.loading.active()) return errors::kLoading;
+    if (cx.db().index() == 0 && sites::overlaps(cx.keyspace.shared, std::string{prefix} + ':'))
+        return Error{"NOMERGE DEBUG POPULATE is not allowed on keys shared between sites"};
     keel::populate(cx.db(), count, prefix, size);
     server_.append_log.note_unsaid();
     cx.effects.flushed(cx.db().index());

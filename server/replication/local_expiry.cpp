@@ -23,7 +23,7 @@ void LocalExpiry::remove_expired() {
         Database& db = deps_.keyspace.db(spot.db);
         const Key key{spot.key};
         Entry* const entry = db.table().find(key.text, key.hash);
-        if (entry == nullptr || !entry->due(now)) continue;
+        if (entry == nullptr || !entry->due(now) || deps_.keyspace.shared.contains(spot.db, key.text)) continue;
         ++deps_.keyspace.counters.expired;
         ++deps_.keyspace.counters.expired_actively;
         deps_.keyspace.expiry_lag.add(now - entry->deadline());

@@ -406,9 +406,9 @@ struct NamespaceFeeds {
     }
 };
 
-// Keys that are shared with other sites.
+// Keys that are shared with other sites. Queued commands are checked again, because a SELECT before them can fail.
 struct SiteKeys {
-    static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
+    static constexpr Origin kOrigins = Origin::client | Origin::exec | Origin::script | Origin::resumed;
     static bool is_active(const auto& server, const Session& /*session*/) { return server.shares_keys; }
     static bool passes_simple(auto& server, const Session& session, const Call& call) {
         return server.sites->guard().admits_at_once(session.db_index, call);
@@ -416,7 +416,8 @@ struct SiteKeys {
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
         if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
-        return request.verdict_of(server.sites->guard().check(request.footprint, must_finish_script<kOrigin>(request)));
+        const bool must_finish = kOrigin == Origin::exec || must_finish_script<kOrigin>(request);
+        return request.verdict_of(server.sites->guard().check(request.footprint, must_finish));
     }
 };
 

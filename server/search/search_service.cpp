@@ -135,7 +135,7 @@ void SearchService::drop_if_idle(search::Index& index) {
     const search::Definition& definition = index.definition();
     const std::int64_t idle_ms = deps_.keyspace.now() - std::max(index.last_used_ms, primary_since_ms_);
     if (definition.idle_seconds == 0 || idle_ms / 1000 < definition.idle_seconds) return;
-    const Result<std::vector<std::string>> documents = search::check_deletable(index, deps_.settings)
+    const Result<std::vector<std::string>> documents = search::check_deletable(deps_.keyspace, index, deps_.settings)
                                                            ? search::list_documents(deps_.keyspace, index)
                                                            : std::vector<std::string>{};
     if (!documents) {

@@ -10,6 +10,7 @@
 #include "server/core/loading.h"
 #include "server/replication/replicator.h"
 #include "server/session/pause.h"
+#include "server/sites/shareable.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
 
@@ -36,8 +37,24 @@ Status LocalSite::take(Bytes part) {
         return Error{"the data is that of a site, which cluster mode does not support. Run SITE LEAVE on it first"};
     const Site* const before = site_.get();
     KEEL_TRY(std::unique_ptr<Site> old, Site::load(site_, part));
-    if (site_.get() != before) note_replaced(std::move(old));
+    if (site_.get() != before) {
+        note_replaced(std::move(old));
+        KEEL_TRY(check_new_prefixes());
+    }
     return {};
+}
+
+Status LocalSite::end_startup() {
+    has_started_ = true;
+    return check_new_prefixes();
+}
+
+// During startup, a later SITE LEAVE in the AOF can still resolve a conflict.
+Status LocalSite::check_new_prefixes() {
+    if (!has_started_ || site_ == nullptr) return {};
+    Status shareable = check_shareable(deps_, deps_.keyspace.shared);
+    if (!shareable) reset();
+    return shareable;
 }
 
 void LocalSite::reset() { note_replaced(std::exchange(site_, nullptr)); }

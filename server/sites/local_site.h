@@ -29,6 +29,8 @@ class LocalSite final : public SiteState {
     [[nodiscard]] Saved save() const override { return site_ ? site_->save() : Saved{}; }
     Status load(Bytes part) override;
     void reset() override;
+    // Fails if the settings conflict with the loaded prefixes. From now on, load() checks that.
+    Status end_startup();
 
     // On the primary: loads the part and propagates it.
     Status apply(Bytes part);
@@ -44,6 +46,7 @@ class LocalSite final : public SiteState {
 
   private:
     Status take(Bytes part);
+    Status check_new_prefixes();
     void propagate(Bytes part);
     void note_replaced(std::unique_ptr<Site> old);
 
@@ -52,6 +55,7 @@ class LocalSite final : public SiteState {
     const std::function<void()> on_read_;
     std::unique_ptr<Site> site_;
     std::vector<Bytes> arguments_;
+    bool has_started_ = false;
 };
 
 [[nodiscard]] SiteId random_site_id(Random& random);

@@ -26,7 +26,7 @@ constexpr MergeRule kMergeRules[] = {
     {"pexpire", Merge::whole_keys, CellType::string, Conditional::with_fourth_argument},
     {"expireat", Merge::whole_keys, CellType::string, Conditional::with_fourth_argument},
     {"pexpireat", Merge::whole_keys, CellType::string, Conditional::with_fourth_argument},
-    {"persist", Merge::whole_keys},
+    {"persist", Merge::persist},
     {"watch", Merge::nothing, CellType::string, Conditional::always},
     {"incr", Merge::increment},
     {"incrby", Merge::increment},

@@ -17,6 +17,7 @@ enum class Merge : std::uint8_t {
     nothing,
     whole_keys,  // the state of each key that it has changed
     deletion,    // a clear of each key, also of a missing one
+    persist,     // also of a key without a TTL
     increment,
     decrement,
     put_members,

@@ -3,21 +3,43 @@
 
 #include <fmt/core.h>
 
+#include "conf/settings/namespaces.h"
 #include "conf/settings/stores.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/words.h"
+#include "server/storage/migrations.h"
 
 namespace keel::sites {
 
-Status check_shareable(const Dependencies& deps, const SharedKeys& shared) {
-    for (const auto& store : deps.settings.stores.all) {
-        const auto overlaps = [&store](const std::string& prefix) {
-            return prefix.starts_with(store.prefix) || store.prefix.starts_with(prefix);
-        };
-        if (store.db == 0 && std::ranges::any_of(shared.prefixes, overlaps))
+bool overlaps(const SharedKeys& shared, Bytes prefix) {
+    return std::ranges::any_of(shared.prefixes,
+                               [prefix](Bytes own) { return own.starts_with(prefix) || prefix.starts_with(own); });
+}
+
+Status check_key_owners(const SettingsView& settings, const SharedKeys& shared) {
+    constexpr Bytes kMarkers = "keel:";  // server/stores/delete_marker.h
+    for (const StoreSettings& store : settings.stores.all) {
+        if (store.db != 0) continue;
+        if (overlaps(shared, store.prefix))
             return Error{fmt::format("the keys of backing store '{}' cannot be shared between sites", store.name)};
+        if (store.is_writable() && overlaps(shared, kMarkers)) {
+            return Error{
+                fmt::format("backing store '{}' writes keys with the prefix '{}', which cannot be shared between sites",
+                            store.name, kMarkers)};
+        }
+    }
+    for (const NamespaceSettings& space : settings.namespaces.all) {
+        if (space.has_feed() && shared.contains(space.db, space.feed_key)) {
+            return Error{fmt::format(
+                "the feed of namespace '{}' cannot be shared between sites. Give its key another prefix", space.name)};
+        }
     }
     return {};
+}
+
+Status check_shareable(const Dependencies& deps, const SharedKeys& shared) {
+    if (deps.migrations.has_locks()) return Error{"keys cannot become shared while MIGRATE runs"};
+    return check_key_owners(deps.settings, shared);
 }
 
 Status check_existing_keys(const Keyspace& keyspace, const SharedKeys& shared) {

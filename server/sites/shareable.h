@@ -8,7 +8,12 @@
 
 namespace keel::sites {
 
-// Of the settings. For SITE CREATE and SITE JOIN.
+// Whether a key of database 0 with this prefix can be a shared one.
+[[nodiscard]] bool overlaps(const SharedKeys& shared, Bytes prefix);
+
+// Backing stores and feeds write keys without a command.
+[[nodiscard]] Status check_key_owners(const SettingsView& settings, const SharedKeys& shared);
+// The same and the commands in progress, for prefixes that are new on this server.
 [[nodiscard]] Status check_shareable(const Dependencies& deps, const SharedKeys& shared);
 // Of the keys that exist. O(keys of database 0)
 [[nodiscard]] Status check_existing_keys(const Keyspace& keyspace, const SharedKeys& shared);

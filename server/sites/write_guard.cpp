@@ -32,6 +32,11 @@ bool replaces_database_0(const Footprint::Step& step) {
            (parse_integer(call.words[1]) == 0) != (parse_integer(call.words[2]) == 0);
 }
 
+// The key specs of WATCH and XREADGROUP say RO, as in Redis.
+bool only_reads(const Command& command, const KeyPosition& key) {
+    return has(key.use, Use::ro) && !command.is(Flag::claims_keys) && command.spec().group != keel::Group::stream;
+}
+
 }  // namespace
 
 bool WriteGuard::admits_at_once(int db, const Call& call) const {
@@ -62,8 +67,7 @@ Status WriteGuard::check_step(const Footprint::Step& step, bool must_finish) con
         if (has(position.use, Use::not_key) || (!is_moved && !shared.contains(step.written_db(position), key)))
             continue;
         if (site_->is_joining()) return kIncompleteCopy;
-        if (may_write && (!has(position.use, Use::ro) || has(step.flags, Flag::claims_keys)))
-            return check_write(*step.call, must_finish);
+        if (may_write && !only_reads(*step.call->command, position)) return check_write(*step.call, must_finish);
     }
     return {};
 }

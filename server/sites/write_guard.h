@@ -18,7 +18,7 @@ class WriteGuard {
 
     // For a simple command: true if it neither writes to a shared key nor can be refused.
     [[nodiscard]] bool admits_at_once(int db, const Call& call) const;
-    // `must_finish`: a script that has written is not stopped by a full journal.
+    // `must_finish`: a transaction that has begun, or a script that has written, is not stopped by a full journal.
     [[nodiscard]] Status check(Footprint& footprint, bool must_finish) const;
 
   private:

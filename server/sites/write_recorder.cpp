@@ -5,7 +5,6 @@
 #include "datatypes/set/set.h"
 #include "datatypes/zset/zset.h"
 #include "protocol/base/number.h"
-#include "server/core/role.h"
 
 namespace keel::sites {
 
@@ -81,7 +80,6 @@ Status WriteRecorder::run_write(const MergeRule& rule, const Call& call, absl::F
     if (rule.merge <= Merge::deletion) return run_on_whole_keys(rule, call, handler);
     const Bytes key = call.words[1];
     if (!deps_.keyspace.shared.has_prefix(key)) return handler();
-    if (deps_.role.is_replica) return errors::kReadOnly;  // after REPLICAOF in the same transaction
     const Entry* const before = remove_if_expired(key);
     const bool has_existed = before != nullptr;
     KEEL_TRY(const auto removed, unnamed_members(deps_.keyspace, before, rule.merge, call.words));
@@ -98,9 +96,7 @@ Status WriteRecorder::run_on_whole_keys(const MergeRule& rule, const Call& call,
     const SharedKeys& shared = deps_.keyspace.shared;
     static_cast<void>(call.command->find_keys(call.words, keys_));  // the handler reports a syntax error
     for (const KeyPosition& position : keys_.all()) {
-        if (!shared.has_prefix(call.words[position.index])) continue;
-        if (deps_.role.is_replica) return errors::kReadOnly;
-        remove_if_expired(call.words[position.index]);
+        if (shared.has_prefix(call.words[position.index])) remove_if_expired(call.words[position.index]);
     }
     const std::size_t earlier_changes = deps_.effects.changes().size();
     KEEL_TRY(handler());
@@ -143,6 +139,9 @@ void WriteRecorder::record_removal(const Write& write, Bytes member) {
 void WriteRecorder::record_write(const Write& write) {
     const std::span<const Bytes> rest = write.arguments.subspan(2);
     switch (write.rule.merge) {
+        case Merge::persist:
+            if (write.entry != nullptr) record_whole_key(write.arguments[1], /*has_new_value=*/false);
+            return;
         case Merge::increment:
         case Merge::decrement: {
             Change change = change_of(write, Op::add);

@@ -44,7 +44,7 @@ Status ft_del(Context& cx) {
     const Key key = cx.next_key();
     cx.args.accept("DD");  // implied since RediSearch 2.0
     KEEL_TRY(cx.args.done());
-    KEEL_TRY(check_deletable(*index, cx.settings));
+    KEEL_TRY(check_deletable(cx.keyspace, *index, cx.settings));
     const Entry* const entry = cx.write(key);
     const bool is_covered = entry != nullptr && index->covers(*entry);
     if (is_covered) {

@@ -20,7 +20,7 @@ Status check_drop(const Context& cx, bool deletes) {
     const std::shared_ptr<Index> index = catalog.find(cx.db(), name);
     if (index == nullptr || !deletes) return {};
     KEEL_TRY(require_access(cx, index->definition(), Use::rm | Use::erase));
-    return check_deletable(*index, cx.settings);
+    return check_deletable(cx.keyspace, *index, cx.settings);
 }
 
 Status erase_selected_documents(Context& cx) {
@@ -44,7 +44,8 @@ Status drop_locally(Context& cx, DropMode mode) {
     }
     KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
     if (mode == DropMode::delete_if_temporary && index->definition().idle_seconds != 0)
-        deletes = cx.shards == nullptr && !cx.args.logged() && check_deletable(*index, cx.settings).has_value();
+        deletes =
+            cx.shards == nullptr && !cx.args.logged() && check_deletable(cx.keyspace, *index, cx.settings).has_value();
     std::vector<std::string> documents;
     if (deletes) {
         KEEL_TRY(check_drop(cx, deletes));
