@@ -338,6 +338,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
              test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_apply_queue test_stranded_clients
              test_tier_faults test_tier_timeout test_tier_loading test_tier_persistence test_tier_capacity test_sites_storage
+             test_sites_commands test_sites_guards
              test_precomputed_commands test_large_writes test_cluster_fanout test_search_cluster_queries test_search_commands)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
@@ -516,6 +517,7 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
     add_differential(differential ${KEEL_PEER_SERVER} ${stream})
     add_differential(differential.tier_disk ${KEEL_PEER_SERVER} ${tier_stream} --tier disk)
     add_differential(differential.tier_compress ${KEEL_PEER_SERVER} ${tier_stream} --tier compress)
+    add_differential(differential.sites ${KEEL_PEER_SERVER} ${tier_stream} --site)
     # Seeds that have found differences: their reduced sequences, and in the long form the whole streams.
     set(regressions --replay ${CMAKE_CURRENT_SOURCE_DIR}/differential/regressions)
     set(sort_stream --seed 1 --family sort --replies 100000)

@@ -4,6 +4,7 @@
 
     run.py --server BINARY [--peer BINARY] [--replies 120000] [--seed N] [--family NAME ...]
     run.py --server BINARY --tier disk       every value of keel is cold after every command; also: compress
+    run.py --server BINARY --site            keel is one active-active site, and all keys are shared
     run.py --replay FILE --server BINARY     the commands of a replay file again, replies side by side
     run.py --replay DIRECTORY --server BINARY    the same for each of its files, as for regressions/
     run.py --self-test                       redis-server against itself: no difference; then against servers that lie: found
@@ -29,6 +30,7 @@ from compare import Step  # noqa: E402
 from families.sort import replayed_step  # noqa: E402
 from generate import Generator  # noqa: E402
 from servers import Faulty, Process, name_of  # noqa: E402
+from single_site import SITE_FAMILIES, site_and_peer  # noqa: E402
 from stream import Pair, Stream, brief, show  # noqa: E402
 from tier import TierCheck, tier_options  # noqa: E402
 
@@ -146,7 +148,9 @@ def main():
     p.add_argument("--family", action="append", choices=FAMILIES)
     p.add_argument("--failures", default=os.path.join(HERE, "..", "..", "build", "differential_failures"))
     p.add_argument("--most", type=int, default=25, help="stop after so many kinds of difference")
-    p.add_argument("--tier", choices=["compress", "disk"])
+    mode = p.add_mutually_exclusive_group()
+    mode.add_argument("--tier", choices=["compress", "disk"])
+    mode.add_argument("--site", action="store_true")
     p.add_argument("--replay")
     p.add_argument("--self-test", action="store_true")
     arguments = p.parse_args()
@@ -164,7 +168,11 @@ def main():
         p.error("no server: give --server or set KEEL_SERVER")
     servers = []
     try:
-        servers = [Process(arguments.server, tier_options(arguments.tier)), Process(arguments.peer)]
+        if arguments.site:
+            arguments.family = arguments.family or SITE_FAMILIES
+            servers = site_and_peer(arguments.server, arguments.peer)
+        else:
+            servers = [Process(arguments.server, tier_options(arguments.tier)), Process(arguments.peer)]
         if arguments.replay:
             wrong = sum(replay(path, *servers) for path in replay_files(arguments.replay))
             return 0 if not wrong else 1 if peer in EVERY else 77

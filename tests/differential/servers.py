@@ -33,7 +33,7 @@ class Process:
         self.dir = tempfile.mkdtemp(prefix="keel-diff-")
         self.port = free_port()
         self.log = open(os.path.join(self.dir, "log"), "wb")
-        self.process = subprocess.Popen([binary, "--port", str(self.port), "--dir", self.dir, *options] + ARGUMENTS, stdin=subprocess.DEVNULL,
+        self.process = subprocess.Popen([binary, "--port", str(self.port), "--dir", self.dir, *ARGUMENTS, *options], stdin=subprocess.DEVNULL,
                                         stdout=self.log, stderr=subprocess.STDOUT, cwd=self.dir)
         end = time.monotonic() + 30
         while True:

@@ -15,11 +15,13 @@ import collections
 import contextlib
 import itertools
 import signal
+import time
 
 from group import QUICK, replication, restarted
 from keel import hang_timeout, info_of, wait_for
 from levels import wait_until_ready
 from proxy import Proxy
+from resp import Error
 
 NAMES = ("eu", "us", "ap", "sa", "af", "au", "me", "ca")
 PREFIX = "s:"
@@ -52,6 +54,11 @@ def contents(client, prefixes=(PREFIX,)):
         for key, kind, (_, convert), value, expiry_ms in zip(batch, types, readers, values, times):
             found[key] = Stored(kind, convert(value), expiry_ms)
     return found
+
+
+def next_millisecond():
+    """Later writes get later stamps, also at a partitioned site."""
+    time.sleep(0.002)
 
 
 def sites_info(client):
@@ -89,6 +96,12 @@ class Site:
 
     def __call__(self, *arguments):
         return self.c(*arguments)
+
+    def run(self, commands):
+        """Sends "SET a 1; GET a", and returns the replies. None may be an error."""
+        replies = self.c.pipeline(command.split() for command in commands.split(";") if command.strip())
+        assert not any(isinstance(reply, Error) for reply in replies), (commands, replies)
+        return replies
 
     def __repr__(self):
         return "site " + self.name
@@ -221,6 +234,13 @@ class SiteGroup(list):
             differences = {key: [one.get(key) for one in seen] for key in different_keys()[:5]}
             raise AssertionError("%s differ: %s" % (list(sites), differences)) from None
         return seen[0]
+
+    def delete_shared_keys(self):
+        """For tests that use one group in turn."""
+        self.heal()
+        if keys := self.converge():
+            self[0]("DEL", *keys)
+            assert not self.converge()
 
     def wait_until_stable(self, *sites):
         """Waits until no site keeps the stamp of any change."""

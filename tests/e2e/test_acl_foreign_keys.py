@@ -145,6 +145,7 @@ SAMPLES = {
 # (test_search_server.py).
 ALWAYS_FAILS = {"script|kill", "function|kill", "sentinel", "bf.load", "namespace|feeds", "ft.cursor|read", "ft.cursor|del"}
 ALWAYS_FAILS |= {"shardlink|begin", "shardlink|end"}  # they need a link (test_cluster_fanout.py)
+ALWAYS_FAILS |= {"site|wait"}  # it needs a group of sites (test_sites_group.py)
 # Their replies vary although they lack the tip nondeterministic_output. Only the structure is compared.
 VARYING = {"hello", "client|id", "acl|genpass", "lolwut", "role", "memory|usage", "memory|prefixes", "ts.incrby", "ts.decrby"}
 BAD_COUNTS = ["0", "-1", "2", "9", "x", "+1", "01", "1.0", " 1", str(2**32 + 1), str(2**64 + 1)]

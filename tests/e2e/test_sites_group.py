@@ -1,0 +1,278 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Membership, links and restarts of sites, and the faults that users have reported for KeyDB and Riak."""
+import random
+import shutil
+import signal
+
+import pytest
+
+from group import together
+from keel import free_port, keel_only, wait_for
+from levels import call, code
+from links import ADMIN, ADMIN_ONLY, authority, require_ipv6, start_tls_only  # noqa: F401
+from migrations import wait_until_blocked
+from site_harness import WAIT_MS, Site, SiteGroup, form_group, next_millisecond, pairs, start_site
+from surroundings import Clock
+
+pytestmark = keel_only
+
+
+@pytest.fixture(scope="module")
+def three_sites(start_for_file):
+    return form_group(start_for_file, 3)
+
+
+@pytest.fixture
+def group(three_sites):
+    yield three_sites
+    three_sites.delete_shared_keys()
+
+
+def values(group, *sites):
+    return {key.decode(): stored.value for key, stored in group.converge(*sites).items()}
+
+
+def rewrite_aof(site):
+    site.run("BGREWRITEAOF")
+    wait_for(lambda: all(site.server.info("persistence")["aof_rewrite_" + state] == "0" for state in ("scheduled", "in_progress")))
+
+
+def test_site_wait_counts_the_sites_that_have_the_write(group):
+    eu, us, ap = group
+    with group.partitioned(ap):
+        assert eu.run(f"SET s:k 1; SITE WAIT 1 {WAIT_MS}; SITE WAIT 2 20") == ["OK", 1, 1]
+        assert us("GET", "s:k") == b"1"
+        eu.c.send("SITE", "WAIT", 2, 0)
+        wait_until_blocked(eu.server, 1)
+    assert eu.c.read() == 2
+    assert ap("GET", "s:k") == b"1"
+
+
+def test_a_third_site_forwards_records(group):
+    eu, _, ap = group
+    group.block(eu, ap)
+    eu.run("INCR s:n")
+    assert values(group) == {"s:n": b"1"}
+
+
+def test_site_conflicts_lists_only_concurrent_writes(group):
+    eu, us, _ = group
+    eu.run("SET s:ordered 1")
+    group.converge()
+    before = [site.info()["conflicts"] for site in group]
+    with group.partitioned():
+        eu.run("HSET s:h f a; INCR s:n")
+        next_millisecond()
+        us.run("HSET s:h f b; INCR s:n; SET s:ordered 2")
+    group.converge()
+    for site, count in zip(group, before):
+        conflict = pairs(site("SITE", "CONFLICTS", 1)[0])
+        assert [conflict[name] for name in (b"key", b"member", b"loser", b"winner")] == [b"s:h", b"f", b"eu", b"us"]
+        assert site.info()["conflicts"] == count + 1
+    eu.run("ACL SETUSER other on nopass ~other:* +site")
+    with eu.server.client() as c:
+        assert c.pipeline([["AUTH", "other", "any"], ["SITE", "CONFLICTS"]]) == ["OK", []]
+
+
+@pytest.mark.parametrize("command", ["CREATE other:", "FORGET eu", "FORGET nowhere", "WAIT x 1", "WAIT 1 -1", "CONFLICTS -1", "APPLY x"])
+def test_invalid_site_commands(group, command):
+    assert code(group[0]("SITE", *command.split())) == "ERR"
+
+
+def test_a_full_journal_refuses_only_own_writes_to_shared_keys(group):
+    eu, us, ap = group
+    eu.run("CONFIG SET site-journal-size 1mb")
+    with group.partitioned(ap):
+        eu.run("SET s:large " + "x" * 2**20)
+        wait_for(lambda: str(eu("INCR", "s:n")).startswith("SITEFULL site 'ap' is "))
+        us.run("INCR s:n")
+        wait_for(lambda: eu.run("SET local 1; GET s:n") == ["OK", b"1"])
+    wait_for(lambda: eu("INCR", "s:n") == 2)
+    eu.run("CONFIG SET site-journal-size 16gb")
+
+
+@pytest.mark.parametrize("restarted", [0, 1], ids=["the_deleting_site", "the_site_with_the_key"])
+def test_keydb_83_and_390_deleted_keys_stay_deleted_after_a_restart(group, restarted):
+    group[1].run("SET s:k 1")
+    group.converge()
+    with group.partitioned():
+        group[0].run("DEL s:k")
+        rewrite_aof(group[restarted])
+        group[restarted].restart()
+    assert values(group) == {}
+
+
+def test_keydb_111_counters_are_equal_after_a_restart(group):
+    for sig in signal.SIGTERM, signal.SIGKILL:
+        for site in group:
+            site.run("INCR s:n;" * 50 + "SITE WAIT 1 %d" % WAIT_MS)
+        group[1].restart(sig)
+    assert values(group) == {"s:n": b"300"}
+
+
+def test_keydb_366_values_are_equal_after_a_partition(group):
+    with group.partitioned():
+        for site in group:
+            next_millisecond()
+            site.run("SET s:k " + site.name)
+    assert values(group) == {"s:k": b"ap"}
+
+
+def test_keydb_227_a_restart_sends_no_old_records(group):
+    eu, us, _ = group
+    for site in group:
+        site("SET", "s:" + site.name, random.randbytes(200_000))
+    group.converge()
+    group.wait_until_stable()
+
+    def received(site):
+        return sum(peer["received_bytes"] for peer in site.info()["peers"].values())
+    before = received(us)
+    eu.restart()
+    group.wait_links()
+    eu.run("INCR s:n")
+    group.converge()
+    assert received(eu) + received(us) - before < 200_000
+
+
+def test_riak_kv_311_tombstones_are_dropped(group):
+    group[0].run("; ".join(f"SET s:{i} 1; DEL s:{i}" for i in range(1000)))
+    group.converge()
+    group.wait_until_stable()
+    wait_for(lambda: all(site.info()["journal_bytes"] < 5000 for site in group))
+
+
+def test_riak_kv_1360_a_delete_merges_with_an_update_of_a_set(group):
+    eu, us, _ = group
+    eu.run("SADD s:s a b")
+    group.converge()
+    with group.partitioned():
+        eu.run("DEL s:s")
+        next_millisecond()
+        us.run("SADD s:s c")
+    assert values(group) == {"s:s": {b"c"}}
+
+
+@pytest.fixture(scope="module")
+def with_clocks(start_for_file):
+    group, clocks = SiteGroup(start_for_file), [Clock(), Clock()]
+    for clock in clocks:
+        group.add(surroundings=[clock])
+    return group.form(), clocks
+
+
+def test_riak_kv_1725_no_timer_drops_a_tombstone(with_clocks):
+    group, clocks = with_clocks
+    eu, us = group
+    with group.partitioned():
+        us.run("SET s:deleted 1")
+        next_millisecond()
+        eu.run("DEL s:deleted")
+        for clock in clocks:
+            clock.jump(365 * 86400)
+        size = eu.info()["journal_bytes"]
+        wait_for(lambda: eu.info()["journal_bytes"] != size, what="a heartbeat")
+    assert "s:deleted" not in values(group)
+
+
+def test_a_skewed_clock_stops_the_link_until_the_clocks_agree(with_clocks):
+    group, clocks = with_clocks
+    eu, us = group
+    clocks[1].jump(3600)
+    us.run("PING")
+    us.run("SET s:k 1")
+    eu.wait_link(us, "stopped", "site-max-clock-skew")
+    us.wait_link(eu, "stopped", "site-max-clock-skew")
+    assert eu("GET", "s:k") is None
+    clocks[0].jump(3600)
+    assert values(group)["s:k"] == b"1"
+    group.wait_links()
+
+
+def test_forget_and_leave(start):
+    eu, us, ap = group = form_group(start, 3)
+    group.block(ap, eu)
+    ap.run("SET s:sent 1")
+    wait_for(lambda: us("EXISTS", "s:sent"))
+    with group.partitioned(ap):
+        ap.run("SET s:lost 1")
+        eu.run("SET s:k 1; SITE FORGET ap")
+        assert set(values(group, eu, us)) == {"s:sent", "s:k"}
+        group.wait_until_stable(eu, us)
+    ap.wait_link(eu, "stopped", "SITE FORGET")
+    assert ap.run("SITE LEAVE; APPEND s:lost 2") == ["OK", 2]
+    ap.restart()
+    assert ap.info()["state"] == "none" and ap("GET", "s:lost") == b"12"
+    assert set(values(group, eu, us)) == {"s:sent", "s:k"}
+
+
+def test_a_site_restored_from_an_old_backup_is_stopped(start, tmp_path):
+    eu, us = group = form_group(start)
+    directory = us.server.file("appendonlydir")
+    us.kill(signal.SIGTERM)
+    shutil.copytree(directory, tmp_path / "backup")
+    us.restart()
+    us.run("INCR s:n")
+    group.converge()
+    with group.partitioned():
+        us.kill()
+        shutil.rmtree(directory)
+        shutil.copytree(tmp_path / "backup", directory)
+        us.restart()
+        us.run("INCRBY s:n 10")
+    eu.wait_link(us, "stopped", "restore from a backup")
+    us.wait_link(eu, "stopped", "restore from a backup")
+    assert us("SITE", "WAIT", 1, 20) == 0
+    eu.run("SITE FORGET us")
+    us.run("SITE JOIN eu DISCARD")
+    assert values(group) == {"s:n": b"1"}
+
+
+def test_a_duplicate_name_and_another_group_are_refused(start):
+    eu, us = form_group(start)
+    second = start_site(start, "us")
+    second.set_peers([eu])
+    assert "already has a site 'us'" in second("SITE", "JOIN", "eu")
+    second.run("SITE CREATE s:; SET s:k 1")
+    eu.set_peers([second])
+    eu.wait_link(us, "stopped", "different groups")
+    assert eu("EXISTS", "s:k") == 0
+
+
+def test_links_with_tls_ipv6_and_a_user_that_can_do_nothing_else(start, authority):  # noqa: F811
+    require_ipv6()
+    ports = {"eu": free_port(), "us": free_port()}
+    config = {"appendonly": "yes", "site-peer": ["%s [::1]:%d" % peer for peer in ports.items()], "site-user": "link",
+              "site-auth": "secret", "user": ADMIN_ONLY + ["link on >secret -@all +sitelink"]}
+    group = SiteGroup(start)
+    for name, port in ports.items():
+        group.append(Site(name, [start_tls_only(start, authority, {**config, "site-name": name}, "::1", port, ADMIN)]))
+    eu, us = group.form()
+    with eu.server.client() as link:
+        assert link("AUTH", "link", "secret") == "OK"
+        for command in ["GET s:n", "SET s:n 1", "SITE FORGET us", "SITE APPLY x", "PSYNC ? -1", "CONFIG GET site-auth"]:
+            assert code(link(*command.split())) == "NOPERM", command
+    eu.run("ACL SETUSER link resetpass >new; CLIENT KILL USER link; INCR s:n")
+    us.wait_link(eu, "down", "WRONGPASS")
+    us.run("CONFIG SET site-auth new; INCR s:n")
+    assert values(group) == {"s:n": b"2"}
+
+
+def test_a_failover_keeps_the_journal(start):
+    group = SiteGroup(start, {"shutdown-timeout": 0})
+    eu, us = group.add(voters=3), group.add()
+    group.form()
+    us.run("INCR s:n; HSET s:h a 1; SET s:expired 1 PX 1")
+    group.converge()
+    together(*eu.servers)
+    assert call(eu.servers[2], "HGET", "s:h", "a") == b"1"
+    with group.partitioned():
+        us.run("INCR s:n; SET s:k older")
+        next_millisecond()
+        eu.run("INCR s:n; SET s:k newer; WAIT 2 %d" % WAIT_MS)
+        eu.kill()
+        eu.promote(eu.servers[1])
+        call(eu.servers[2], "REPLICAOF", "127.0.0.1", eu.server.port)
+        eu.run("INCR s:n")
+    assert values(group) == {"s:n": b"4", "s:k": b"newer", "s:h": {b"a": b"1"}}
+    together(*eu.servers[1:])
