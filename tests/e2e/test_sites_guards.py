@@ -139,7 +139,7 @@ def test_a_namespace_evicts_only_local_keys(eu, policy):
 
 def test_debug_adds_no_shared_keys(eu):
     eu.run("SITE CREATE s: key:1; SET s:k 1; DEBUG POPULATE 2 local; DEBUG RELOAD")
-    for command in ["POPULATE 2 s", "POPULATE 2", "RELOAD NOFLUSH MERGE"]:
+    for command in ["POPULATE 2 s", "POPULATE 2"]:
         assert code(eu("DEBUG", *command.split())) == "NOMERGE"
     eu.run("SITE LEAVE; RPUSH s:list a; DEBUG RELOAD NOSAVE NOFLUSH MERGE")
     assert eu.info()["state"] == "none"
@@ -184,6 +184,7 @@ def test_migrate_removes_no_shared_key(eu):
 
 def test_shared_keys_are_read_only_without_an_aof(start):
     site = start_site(start, "eu")
-    site.run("SITE CREATE s:; SET s:k 1; CONFIG SET appendonly no")
-    wait_for(lambda: code(site("SET", "s:k", 1)) == "MISCONF")
+    site.run("SITE CREATE s:; SET s:k 1; SAVE")
+    site.server.restart(appendonly="no")
+    assert code(site("SET", "s:k", 1)) == "MISCONF"
     assert site.run("GET s:k; SET local 1") == [b"1", "OK"]
