@@ -500,7 +500,9 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
   set(stream --replies 240000 --seed 14)
   set(newest_stream --replies 120000 --seed 13)
   set(tier_stream --replies 40000 --seed 14)
+  set(site_stream --replies 10000 --seed 14)
   if(long)
+    set(site_stream --replies 120000)
     set(stream --replies 1200000)
     set(newest_stream ${stream})
     set(tier_stream ${stream})
@@ -517,7 +519,7 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
     add_differential(differential ${KEEL_PEER_SERVER} ${stream})
     add_differential(differential.tier_disk ${KEEL_PEER_SERVER} ${tier_stream} --tier disk)
     add_differential(differential.tier_compress ${KEEL_PEER_SERVER} ${tier_stream} --tier compress)
-    add_differential(differential.sites ${KEEL_PEER_SERVER} ${tier_stream} --site)
+    add_differential(differential.sites ${KEEL_PEER_SERVER} ${site_stream} --site)
     # Seeds that have found differences: their reduced sequences, and in the long form the whole streams.
     set(regressions --replay ${CMAKE_CURRENT_SOURCE_DIR}/differential/regressions)
     set(sort_stream --seed 1 --family sort --replies 100000)

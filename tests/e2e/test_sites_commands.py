@@ -33,7 +33,7 @@ CONDITIONAL = [
 REFUSED = [
     "ZADD @z INCR 1 a", "RENAME local @new", "RENAME @n local", "COPY local @new", "MOVE @n 1", "SMOVE @s other a",
     "SORT @s ALPHA STORE other STORE @new", "SUNIONSTORE @new other", "BLPOP other @new 0", "PFCOUNT @n", "FLUSHALL",
-    "FLUSHDB", "SWAPDB 0 1", "SWAPDB 1 0",
+    "FLUSHDB", "SWAPDB 0 1", "SWAPDB 1 0", "BITFIELD @n GET u8 0 SET u8 0 1", "GEORADIUS @z 1 1 1 km STORE @new",
 ]
 # The commands before a partition; those during it, at eu and us in turn; the type, value and expiry time afterwards.
 CONFLICTS = [
@@ -126,8 +126,8 @@ def test_every_write_command_is_merged_or_refused(group):
             reply = eu.c.pipeline([["MULTI"], arguments, ["EXEC"]])[2]
             if isinstance(reply, list) and not isinstance(reply[0], Error):
                 accepted.add(command.name)
-    reads_without_store = {"sort", "georadius", "georadiusbymember"}
-    assert accepted - reads_without_store == {command.split()[0].lower() for command in MERGED + CONDITIONAL}
+    with_reading_forms = {"sort", "georadius", "georadiusbymember", "bitfield", "copy"}
+    assert accepted - with_reading_forms == {command.split()[0].lower() for command in MERGED + CONDITIONAL}
     group.converge()
 
 

@@ -169,7 +169,7 @@ def test_riak_kv_1725_no_timer_drops_a_tombstone(with_clocks):
         next_millisecond()
         eu.run("DEL s:deleted")
         for clock in clocks:
-            clock.jump(365 * 86400)
+            clock.jump(86400)  # the certificates of the TLS variant last two days
         size = eu.info()["journal_bytes"]
         wait_for(lambda: eu.info()["journal_bytes"] != size, what="a heartbeat")
     assert "s:deleted" not in values(group)
