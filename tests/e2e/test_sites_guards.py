@@ -72,7 +72,7 @@ def test_time_series_rules_create_no_shared_key(eu):
 def test_stores_and_feeds_exclude_shared_keys(eu, prefix, setting, value, error):
     assert eu("CONFIG", "SET", setting, value) == "OK"
     assert error in eu("SITE", "CREATE", prefix)
-    wait_for(lambda: eu("CONFIG", "SET", setting, "remove x" if setting == "namespace" else "") == "OK")
+    wait_for(lambda: eu("CONFIG", "SET", setting, "remove x" if setting == "namespace" else "x remove") == "OK")
     assert eu("SITE", "CREATE", prefix) == "OK"
     assert error in eu("CONFIG", "SET", setting, value)
     assert setting != "namespace" or error in eu("NAMESPACE", "ADD", *value.split())
