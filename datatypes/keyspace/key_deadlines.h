@@ -19,7 +19,6 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     using Index::earliest;
     using Index::front;
     using Index::insert;
-    using Index::memory_bytes;
     using Index::prefetch_leaf;
     using Index::verify;
 
@@ -32,6 +31,9 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     }
     // Including the held ones.
     [[nodiscard]] std::size_t size() const noexcept { return Index::size() + (held_ != nullptr ? held_->size() : 0); }
+    [[nodiscard]] std::size_t memory_bytes() const noexcept {
+        return Index::memory_bytes() + (held_ != nullptr ? held_->memory_bytes() : 0);
+    }
     [[nodiscard]] bool empty() const noexcept { return size() == 0; }  // NOLINT(*-size-empty): this is empty()
 
     // The index must not be empty.
@@ -40,6 +42,9 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
 
     void hold(Item* item) {
         Index::erase(item);
+        insert_held(item);
+    }
+    [[gnu::noinline]] void insert_held(Item* item) {
         if (held_ == nullptr) held_ = std::make_unique<Index>();
         held_->insert(item);
     }

@@ -55,6 +55,13 @@ bool expires_elsewhere(const Keyspace& keyspace, int db, const Entry& entry) {
     return keyspace.is_hidden(entry.key()) || keyspace.shared.contains(db, entry.key());
 }
 
+// A shared key is held from the start, or eviction would have to skip all of them in one step.
+void index_expiry(KeyDeadlines<EntryTraits>& index, const Keyspace& keyspace, int db, Entry* entry) {
+    if (keyspace.shared.any() && keyspace.shared.contains(db, entry->key())) [[unlikely]]
+        return index.insert_held(entry);
+    index.insert(entry);
+}
+
 // `space`: null for `default`.
 [[gnu::noinline]] std::uint32_t first_age(Keyspace& keyspace, Namespace* space, std::uint64_t hash, UnixMs deadline) {
     Ages& ages = space != nullptr ? space->ages() : keyspace.ages;
@@ -152,7 +159,7 @@ inline void Database::insert(Entry* entry, std::uint64_t hash) {
 }
 
 void Database::enlist(Entry* entry) {
-    deadlines_->insert(entry);
+    index_expiry(*deadlines_, home_, index_, entry);
     home_.expiry_tree_.invalidate(index_);
     deadline_sum_ += entry->deadline();
 }
@@ -266,7 +273,7 @@ Entry* Database::set_deadline(const Key& key, Entry* entry, UnixMs deadline) {
         const UnixMs before = entry->deadline();
         deadlines_->erase(entry, before);
         entry->set_deadline(deadline);
-        deadlines_->insert(entry);
+        index_expiry(*deadlines_, home_, index_, entry);
         home_.expiry_tree_.invalidate(index_);
         deadline_sum_ += static_cast<Sum>(deadline) - before;
         return entry;

@@ -8,11 +8,10 @@
 #include <absl/container/btree_set.h>
 #include <absl/functional/function_ref.h>
 
-#include <map>
 #include <string>
 #include <utility>
 
-#include "protocol/base/bytes.h"
+#include "datatypes/encodings/table.h"
 #include "replication/sites/increments.h"
 
 namespace keel::sites {
@@ -26,18 +25,33 @@ class CellHistory {
         [[nodiscard]] Stamp first() const { return put.is_set() ? put : increments.first(); }
         [[nodiscard]] Stamp last() const { return std::max(put, increments.last()); }
     };
-    using Cells = std::map<std::string, Cell, std::less<>>;
     using Visitor = absl::FunctionRef<void(Bytes name, const Cell&)>;
+
+    CellHistory() = default;
+    ~CellHistory();
+    CellHistory(const CellHistory&) = delete;
+    CellHistory& operator=(const CellHistory&) = delete;
 
     // Creates the cell if needed, which `modify` must not leave empty.
     void update(Bytes name, absl::FunctionRef<void(Cell&)> modify);
     // Drops the changes up to `stamp` from at most `max_cells`, and shows what remains of each. Returns their number.
     std::size_t drop_through(const Stamp& stamp, std::size_t max_cells, Visitor visit);
-    [[nodiscard]] const Cells& cells() const { return cells_; }
+
+    [[nodiscard]] std::size_t size() const { return by_name_.size(); }
+    [[nodiscard]] const Cell* find(Bytes name) const;
+    void each(Visitor visit) const;
 
   private:
-    Cells cells_;  // a tree, which grows without a pause
-    absl::btree_set<std::pair<Stamp, Cells::value_type*>> by_first_;
+    struct Node {
+        using Item = Node;
+        static Bytes key(const Node* node) { return node->name; }
+
+        std::string name;
+        Cell cell{};
+    };
+
+    Table<Node> by_name_;  // owns the nodes
+    absl::btree_set<std::pair<Stamp, Node*>> by_first_;
 };
 
 }  // namespace keel::sites

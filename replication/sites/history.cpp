@@ -85,6 +85,8 @@ History::Key& History::open(Bytes name) {
     return *key;
 }
 
+void History::prefetch(std::span<const Bytes> keys) const { prefetch_keys(keys_, keys, hash_bytes); }
+
 History::Outcome History::merge(const Stamp& stamp, const Change& change, Data* data) {
     newest_ = std::max(newest_, stamp.time);
     Key& key = open(change.key);
@@ -186,16 +188,15 @@ void History::clear_members(Key& key, bool has_all_cells, Data* data) {
         if (data != nullptr && has_all_cells) reset(name, cell);
     });
     if (data == nullptr || has_all_cells) return;
-    const CellHistory::Cells& cells = key.members->cells();
-    data->retain(key.name(), key.type, [&cells](Bytes name) { return cells.contains(name); });
-    for (const auto& [name, cell] : cells) {
+    data->retain(key.name(), key.type, [&key](Bytes name) { return key.members->find(name) != nullptr; });
+    key.members->each([&](Bytes name, const CellHistory::Cell& cell) {
         if (!cell.put.is_set()) reset(name, cell);
-    }
+    });
 }
 
 void History::drop_cells(Key& key) {
     constexpr std::size_t kFewCells = 64;
-    if (key.members && key.members->cells().size() > kFewCells) retired_.push_back(std::move(key.members));
+    if (key.members && key.members->size() > kFewCells) retired_.push_back(std::move(key.members));
     key.members.reset();
     key.increments.reset();
 }
@@ -216,8 +217,13 @@ void History::prune(std::size_t budget) {
     while (budget > 0 && can_prune()) {
         if (!retired_.empty()) {
             budget -= retired_.back()->drop_through(Stamp::end_of(kMaxTime), budget, ignore_cell);
-            if (retired_.back()->cells().empty()) retired_.pop_back();
+            if (retired_.back()->size() == 0) retired_.pop_back();
             continue;
+        }
+        constexpr std::size_t kAhead = 4;
+        if (queue_.size() > 2 * kAhead) {
+            keel::prefetch(&queue_[2 * kAhead].key->name_size);
+            keys_.prefetch_line(hash_bytes(queue_[kAhead].key->name()));
         }
         Key* const key = queue_.front().key;
         if (key->touched <= stable_) {

@@ -16,6 +16,7 @@
 
 #include <deque>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "datatypes/encodings/table.h"
@@ -24,6 +25,14 @@
 namespace keel::sites {
 
 class CellHistory;
+
+// Overlaps the cache misses of several lookups in a table.
+void prefetch_keys(const auto& table, std::span<const Bytes> keys, auto hash_of) {
+    absl::InlinedVector<std::uint64_t, 16> hashes;
+    for (const Bytes key : keys) table.prefetch_directory(hashes.emplace_back(hash_of(key)));
+    for (const std::uint64_t hash : hashes) table.prefetch_line(hash);
+    for (const std::uint64_t hash : hashes) table.prefetch_item(hash);
+}
 
 class History {
   public:
@@ -39,6 +48,8 @@ class History {
 
     // O(log cells), amortized. But the first late clear of a collection visits all its cells.
     Outcome merge(const Stamp& stamp, const Change& change, Data* data);
+    // Before merges of these keys.
+    void prefetch(std::span<const Bytes> keys) const;
     // Not set if the key has no history.
     [[nodiscard]] Stamp last_place(Bytes key) const;
     // Whether all sites have every change of the key that this site has.

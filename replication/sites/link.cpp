@@ -160,6 +160,17 @@ Status Receiver::take_frame(const Site& site, std::string frame) {
     return {};
 }
 
+std::span<const Bytes> Receiver::peek_keys(std::span<Bytes> keys) const {
+    std::size_t count = 0;
+    Bytes rest = Bytes{frame_}.substr(offset_);
+    for (std::size_t i = 0; i < keys.size() && !rest.empty(); ++i) {
+        const Result<Record> record = Record::take(rest);
+        if (!record) break;
+        if (ChangeReader reader{*record}; const Change* const change = reader.next()) keys[count++] = change->key;
+    }
+    return keys.first(count);
+}
+
 Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limits, Prepare prepare) {
     const Group& group = site.group();
     // It can have been forgotten since the frame arrived.

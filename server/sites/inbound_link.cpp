@@ -53,8 +53,19 @@ Status InboundLink::take_frame(const Site& site, Bytes compressed) {
     return {};
 }
 
+void InboundLink::merge_some(Site& site, SharedData& data) {
+    constexpr std::size_t kRecords = 16;
+    if (!receiver_) return;
+    std::array<Bytes, kRecords> buffer;
+    const std::span<const Bytes> keys = receiver_->peek_keys(buffer);
+    site.history().prefetch(keys);
+    prefetch_keys(deps_.keyspace.db(0).table(), keys, [](Bytes key) { return hash_key(key); });
+    for (std::size_t i = 0; i < kRecords && merge_next(site, data); ++i) {
+    }
+}
+
 bool InboundLink::merge_next(Site& site, SharedData& data) {
-    if (!receiver_ || !receiver_->has_records()) return false;
+    if (!receiver_->has_records()) return false;
     const Result<Receiver::Step> step =
         receiver_->step(site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms},
                         [&data](Bytes key) { return data.prepare(key); });

@@ -28,8 +28,8 @@ class InboundLink {
 
     // Connects, and reads the next frame if the last one is merged.
     void poll(const Site& site, std::int64_t now_us);
-    // Merges one record. Returns false if none is ready.
-    bool merge_next(Site& site, SharedData& data);
+    // Merges a few records, if any are ready.
+    void merge_some(Site& site, SharedData& data);
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
 
     [[nodiscard]] const SitePeer& peer() const { return peer_; }
@@ -49,6 +49,7 @@ class InboundLink {
 
     void poll_server(std::size_t index, const Site& site, std::int64_t now_us);
     Status take_frame(const Site& site, Bytes compressed);
+    bool merge_next(Site& site, SharedData& data);
     void fail(std::size_t index, LinkState state, Bytes cause);
     void set_state(LinkState state, std::string cause);
 

@@ -121,9 +121,9 @@ void JournalSpill::finish_batch(Batch batch) {
     retry_us_ = deps_.clock.steady_us() + kRetryUs;
 }
 
-void JournalSpill::read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>)> done) {
+void JournalSpill::read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>&&)> done) {
     thread_->submit([chunk = std::move(chunk)] { return chunk->read(); },
-                    [this, done = std::move(done)](Result<std::string> records) {
+                    [this, done = std::move(done)](Result<std::string>&& records) {
                         if (!records && logged_read_error_ != records.error().text()) {
                             logged_read_error_ = records.error().text();
                             log_warning("Stopping a link to another site: {}", logged_read_error_);

@@ -37,7 +37,7 @@ class JournalSpill {
     [[nodiscard]] Status check_capacity() const;
 
     // `done` runs later, on the event loop.
-    void read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>)> done);
+    void read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>&&)> done);
 
     [[nodiscard]] std::uint64_t disk_bytes() const { return files_.disk_bytes(); }
     // Why chunks cannot be written now; empty if they can.

@@ -53,6 +53,9 @@ Status LocalSite::end_startup() {
 Status LocalSite::check_new_prefixes() {
     if (!has_started_ || site_ == nullptr) return {};
     Status shareable = check_shareable(deps_, deps_.keyspace.shared);
+    // The error causes a full resync.
+    if (deps_.role.is_applying && !deps_.replicator.divergence_text().empty())
+        shareable = Error{"this replica has writes or evictions of its own, which may include shared keys"};
     if (!shareable) reset();
     return shareable;
 }

@@ -25,7 +25,7 @@ void ReadAhead::start(JournalSpill& spill, const Chunk& chunk) {
     std::shared_ptr<Read>& read = reads_[chunk.begin];
     if (read != nullptr) return;
     read = std::make_shared<Read>();
-    spill.read(chunk.spilled, [read](Result<std::string> records) {
+    spill.read(chunk.spilled, [read](Result<std::string>&& records) {
         if (records)
             read->bytes = std::make_shared<const std::string>(*std::move(records));
         else

@@ -29,12 +29,10 @@ void SiteLinks::end_outbound(Bytes cause) const {
 }
 
 void SiteLinks::receive(SharedData& data, std::int64_t end_us) {
-    constexpr int kRecordsPerStep = 16;
     for (std::int64_t now_us = deps_.clock.steady_us(); next_receive_us(now_us) <= now_us;) {
         for (InboundLink& link : inbound_) {
             link.poll(site_, now_us);
-            for (int i = 0; i < kRecordsPerStep && link.merge_next(site_, data); ++i) {
-            }
+            link.merge_some(site_, data);
         }
         now_us = deps_.clock.steady_us();
         if (now_us >= end_us) break;
@@ -84,6 +82,11 @@ const InboundLink* SiteLinks::inbound_from(const Member& member) const {
     const auto found =
         std::ranges::find_if(inbound_, [&member](const InboundLink& link) { return link.peer().name == member.name; });
     return found == inbound_.end() ? nullptr : &*found;
+}
+
+bool SiteLinks::is_catching_up() const {
+    return site_.journal().bytes() > deps_.settings.sites.journal_memory_bytes && !inbound_.empty() &&
+           std::ranges::all_of(inbound_, [](const InboundLink& link) { return link.state() == LinkState::up; });
 }
 
 // A site that has not written yet may still be copying.

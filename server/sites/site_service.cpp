@@ -5,6 +5,7 @@
 #include "server/core/waiters.h"
 #include "server/sites/journal_spill.h"
 #include "server/sites/site_tasks.h"
+#include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
 
 namespace keel {
@@ -90,6 +91,7 @@ bool SiteService::work_on_site() {
     if (working_links()) {
         if (now_us >= configure_us_) {
             links_->configure();
+            postpone_rewrite(now_us);
             configure_us_ = now_us + kConfigureIntervalUs;
         }
         has_changed = site_.may_write() && write_records(now_us);
@@ -98,6 +100,16 @@ bool SiteService::work_on_site() {
     spill_->work();
     slice_end_us_ = deps_.clock.steady_us();
     return has_changed;
+}
+
+// A rewrite would copy records that are about to be dropped, and slow down the merge.
+void SiteService::postpone_rewrite(std::int64_t now_us) {
+    constexpr std::int64_t kMaxDelayUs = 60'000'000;
+    constexpr std::int64_t kRenewalUs = 1'000'000;
+    if (!links_->is_catching_up() && now_us >= deps_.append_log.no_automatic_rewrite_until_us + kRenewalUs)
+        catch_up_began_us_ = now_us;
+    else if (links_->is_catching_up() && now_us < catch_up_began_us_ + kMaxDelayUs)
+        deps_.append_log.no_automatic_rewrite_until_us = now_us + kRenewalUs;
 }
 
 // Merges, expiry and the heartbeat.

@@ -55,6 +55,7 @@ class SiteService {
     bool work_on_site();
     [[nodiscard]] std::int64_t next_site_work_us(std::int64_t now_us) const;
     void end_links(Bytes cause);
+    void postpone_rewrite(std::int64_t now_us);
     bool write_records(std::int64_t now_us);
     void expire_keys(std::int64_t end_us);
     [[nodiscard]] const Entry* first_expired() const;
@@ -73,6 +74,7 @@ class SiteService {
     sites::GrowthForecast forecast_;
     std::int64_t heartbeat_us_ = 0;  // of the last one
     std::int64_t configure_us_ = 0;  // when the links are next compared with the settings
+    std::int64_t catch_up_began_us_ = 0;
     std::int64_t expiry_retry_us_ = 0;
     std::int64_t slice_end_us_ = 0;
 };

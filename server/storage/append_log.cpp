@@ -271,7 +271,9 @@ void AppendLog::cron() {
     parts_->stall.sample(parts_->waits_for_disk(), durable_offset(), deps_.clock.steady_us());
     const bool other = deps_.source.running() && !parts_->child.running();
     parts_->log.set_child_active(deps_.source.running());
-    const bool due = parts_->rewrite.due(now_ms) && !deps_.replication.postpones_snapshots();
+    const bool is_postponed = deps_.clock.steady_us() < no_automatic_rewrite_until_us && has_all() &&
+                              refusal() == nullptr && !parts_->rewrite.scheduled();
+    const bool due = parts_->rewrite.due(now_ms) && !is_postponed && !deps_.replication.postpones_snapshots();
     if (due && !other && !parts_->child.running() && !parts_->log.busy()) static_cast<void>(start_rewrite(false));
     note_snapshots();
     // A rewrite while the log is off has come to its end: the folder is another server's, if one wants it.

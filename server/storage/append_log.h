@@ -84,6 +84,8 @@ class AppendLog final : private DurabilityListener {
     void note_unsaid();
     // Schedules a rewrite if the AOF is on.
     void schedule_rewrite();
+    // By the steady clock. Affects only the rewrites that growth causes.
+    std::int64_t no_automatic_rewrite_until_us = 0;
     // What the child says, what is due. Several times a second.
     void cron();
 

@@ -48,9 +48,9 @@ TEST_CASE("site cell history: the oldest cells are dropped first, and later incr
     CHECK(history.drop_through({5, 1}, 1, visit) == 1);
     CHECK(history.drop_through({5, 1}, 9, visit) == 1);
     CHECK(visited == "cb");
-    CHECK(history.cells().size() == 2);
-    CHECK(history.cells().at("b").first() == Stamp{6, 1});
-    CHECK(history.cells().at("b").increments.sum() == 7);
+    CHECK(history.size() == 2);
+    CHECK(history.find("b")->first() == Stamp{6, 1});
+    CHECK(history.find("b")->increments.sum() == 7);
 }
 
 TEST_CASE("site history: a large collection is pruned in steps") {
