@@ -171,7 +171,8 @@ std::span<const Bytes> Receiver::peek_keys(std::span<Bytes> keys) const {
     return keys.first(count);
 }
 
-Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limits, Prepare prepare) {
+Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limits, Prepare prepare,
+                                      absl::FunctionRef<void(const Record&)> before_merge) {
     const Group& group = site.group();
     // It can have been forgotten since the frame arrived.
     if (!group.find(sender_.site)->is_active()) return check_peer(group, sender_).error();
@@ -188,6 +189,7 @@ Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limi
             is_prepared = prepare(change->key) && is_prepared;
         }
         if (!is_prepared) return Step::waits;
+        before_merge(record);
         KEEL_TRY(site.merge(record, data));
     }
     offset_ += record.bytes.size();

@@ -84,7 +84,9 @@ class Receiver {
     [[nodiscard]] bool has_records() const { return offset_ < frame_.size(); }
     // Fills `keys` with the first key of each of the next records, and returns the part that it has filled.
     [[nodiscard]] std::span<const Bytes> peek_keys(std::span<Bytes> keys) const;
-    Result<Step> step(Site& site, Data& data, const Limits& limits, Prepare prepare);
+    Result<Step> step(
+        Site& site, Data& data, const Limits& limits, Prepare prepare,
+        absl::FunctionRef<void(const Record&)> before_merge = [](const Record&) {});
     // From the last valid frame.
     [[nodiscard]] const Greeting& sender() const { return sender_; }
 

@@ -200,7 +200,7 @@ Status site_join(SiteService& service, Context& cx) {
     const bool may_discard = cx.args.accept("DISCARD");
     KEEL_TRY(cx.args.done());
     const LocalSite& site = service.site();
-    if (service.deps().role.is_replica) return errors::kReadOnly;
+    KEEL_TRY(check_writable(service));
     KEEL_TRY(with_code("ERR ", site.check_settings()));
     KEEL_TRY(const SitePeer sponsor, with_code("ERR ", find_site_peer(cx.settings.sites, name)));
     if (service.tasks().has_join()) return Error{"ERR SITE JOIN is already running. SITE LEAVE cancels it"};

@@ -13,19 +13,19 @@ constexpr MergeRule kMergeRules[] = {
     {"setex", Merge::whole_keys},
     {"psetex", Merge::whole_keys},
     {"mset", Merge::whole_keys},
-    {"getex", Merge::whole_keys},
+    {"getex", Merge::existing_key},
     {"setnx", Merge::whole_keys, CellType::string, Conditional::always},
     {"msetnx", Merge::whole_keys, CellType::string, Conditional::always},
     {"getset", Merge::whole_keys, CellType::string, Conditional::always},
-    {"getdel", Merge::whole_keys, CellType::string, Conditional::always},
-    {"delifeq", Merge::whole_keys, CellType::string, Conditional::always},
-    {"delex", Merge::whole_keys, CellType::string, Conditional::with_key_options},
+    {"getdel", Merge::existing_key, CellType::string, Conditional::always},
+    {"delifeq", Merge::existing_key, CellType::string, Conditional::always},
+    {"delex", Merge::existing_key, CellType::string, Conditional::with_key_options},
     {"del", Merge::deletion},
     {"unlink", Merge::deletion},
-    {"expire", Merge::whole_keys, CellType::string, Conditional::with_fourth_argument},
-    {"pexpire", Merge::whole_keys, CellType::string, Conditional::with_fourth_argument},
-    {"expireat", Merge::whole_keys, CellType::string, Conditional::with_fourth_argument},
-    {"pexpireat", Merge::whole_keys, CellType::string, Conditional::with_fourth_argument},
+    {"expire", Merge::existing_key, CellType::string, Conditional::with_fourth_argument},
+    {"pexpire", Merge::existing_key, CellType::string, Conditional::with_fourth_argument},
+    {"expireat", Merge::existing_key, CellType::string, Conditional::with_fourth_argument},
+    {"pexpireat", Merge::existing_key, CellType::string, Conditional::with_fourth_argument},
     {"persist", Merge::persist},
     {"watch", Merge::nothing, CellType::string, Conditional::always},
     {"incr", Merge::increment},
@@ -66,6 +66,15 @@ std::span<const Bytes> zadd_options(std::span<const Bytes> arguments) {
 bool MergeRule::allows(std::span<const Bytes> arguments) const {
     if (conditional == Conditional::with_zadd_options) return !has_keyword(zadd_options(arguments), {"INCR"});
     return merge != Merge::refused;
+}
+
+bool MergeRule::replaces_expired(std::span<const Bytes> arguments) const {
+    if (conditional == Conditional::with_zadd_options) return !has_keyword(zadd_options(arguments), {"XX"});
+    if (conditional == Conditional::with_set_options) {
+        const std::span<const Bytes> options = arguments.subspan(3);  // a compared value can look like an option
+        return !has_keyword(options, {"XX", "IFEQ", "IFDEQ"}) || has_keyword(options, {"IFNE", "IFDNE"});
+    }
+    return merge != Merge::existing_key && merge != Merge::persist && merge < Merge::remove_members;
 }
 
 bool MergeRule::is_conditional(std::span<const Bytes> arguments) const {

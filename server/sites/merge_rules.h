@@ -15,9 +15,10 @@ namespace keel::sites {
 enum class Merge : std::uint8_t {
     refused,
     nothing,
-    whole_keys,  // the state of each key that it has changed
-    deletion,    // a clear of each key, also of a missing one
-    persist,     // also of a key without a TTL
+    whole_keys,    // the state of each key that it has changed
+    existing_key,  // the same for a command that creates none
+    deletion,      // a clear of each key, also of a missing one
+    persist,       // also of a key without a TTL
     increment,
     decrement,
     put_members,
@@ -47,6 +48,8 @@ struct MergeRule {
     Conditional conditional = Conditional::never;
 
     [[nodiscard]] bool allows(std::span<const Bytes> arguments) const;
+    // Whether it has an effect on a missing key.
+    [[nodiscard]] bool replaces_expired(std::span<const Bytes> arguments) const;
     [[nodiscard]] bool is_conditional(std::span<const Bytes> arguments) const;
 };
 

@@ -12,7 +12,8 @@ template <auto kHandler>
 constexpr Handler site_handler = method<&SiteCommands::run<kHandler>>;
 
 constexpr Flag kRunsAlone = Flag::noscript | Flag::no_multi;
-constexpr Flag kChangesGroup = kRunsAlone | Flag::write | Flag::admin | Flag::all_dbs;
+// Not `write`, or +@write would allow them.
+constexpr Flag kChangesGroup = kRunsAlone | Flag::may_replicate | Flag::admin | Flag::all_dbs;
 constexpr Flag kFromOtherSite = kRunsAlone | Flag::admin | Flag::all_dbs | Flag::loading | Flag::stale;
 
 constexpr CommandSpec kSiteSubcommands[] = {

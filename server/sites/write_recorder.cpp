@@ -68,6 +68,11 @@ void WriteRecorder::commit() {
     site_.propagate_records();
 }
 
+bool WriteRecorder::is_expired(Bytes key) const {
+    const Entry* const entry = deps_.keyspace.shared.has_prefix(key) ? stored_entry(deps_.keyspace, key) : nullptr;
+    return entry != nullptr && deps_.keyspace.db(0).due(*entry);
+}
+
 const Entry* WriteRecorder::remove_if_expired(Bytes key) {
     const Entry* const entry = stored_entry(deps_.keyspace, key);
     if (entry == nullptr || !deps_.keyspace.db(0).due(*entry)) return entry;
@@ -77,6 +82,10 @@ const Entry* WriteRecorder::remove_if_expired(Bytes key) {
 }
 
 Status WriteRecorder::run_write(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler) {
+    if (!rule.replaces_expired(call.words) && is_expired(call.words[1])) {
+        deps_.keyspace.due_keys = DueKeys::remove;  // which leaves a shared key in place; `hide` would erase it
+        return handler();
+    }
     if (rule.merge <= Merge::deletion) return run_on_whole_keys(rule, call, handler);
     const Bytes key = call.words[1];
     if (!deps_.keyspace.shared.has_prefix(key)) return handler();

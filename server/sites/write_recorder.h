@@ -5,7 +5,8 @@
 // Invariants:
 //   1. A request, also EXEC or a script, gives at most one record. Only an administrative command inside it, which may save
 //      or replace the data, ends the record early.
-//   2. A handler that writes never meets an expired shared key.
+//   2. An expired shared key is removed before a command that can create it. Any other command misses it and records
+//      nothing, because another site may have extended its TTL.
 //   3. An unconditional write is recorded even if it changes nothing here, since it can win over one that has yet to arrive.
 #pragma once
 
@@ -38,6 +39,7 @@ class WriteRecorder {
 
     Status run_write(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler);
     Status run_on_whole_keys(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler);
+    [[nodiscard]] bool is_expired(Bytes key) const;
     const Entry* remove_if_expired(Bytes key);
     void record_whole_key(Bytes key, bool has_new_value);
     void record_write(const Write& write);

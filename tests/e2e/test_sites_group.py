@@ -276,3 +276,35 @@ def test_a_failover_keeps_the_journal(start):
         eu.run("INCR s:n")
     assert values(group) == {"s:n": b"4", "s:k": b"newer", "s:h": {b"a": b"1"}}
     together(*eu.servers[1:])
+
+
+def test_a_write_that_misses_an_expired_key_leaves_the_other_sites_value(start):
+    eu, us = group = form_group(start, config={"site-local-conditions": "yes"})
+    misses = ["GETEX %s EX 99", "EXPIRE %s 99", "PERSIST %s", "HDEL %s f", "SET %s x XX", "ZADD %s XX 1 m", "ZREMRANGEBYRANK %s 0 -1"]
+    keys = ["s:%d" % i for i in range(len(misses))]
+    with group.partitioned():
+        eu.run(";".join("SET %s old PX 300" % key for key in keys))
+        next_millisecond()
+        us.run(";".join("SET %s new" % key for key in keys))
+        wait_for(lambda: eu("EXISTS", *keys) == 0)
+        assert not any(eu.run(";".join(miss % key for miss, key in zip(misses, keys))))
+    assert [stored.value for stored in group.converge().values()] == [b"new"] * len(keys)
+
+
+def test_a_key_that_another_site_creates_later_does_not_revive_expired_cells(start):
+    eu, us = group = form_group(start)
+    with group.partitioned():
+        eu.run("HSET s:session user ann; INCRBY s:hits 100; PEXPIRE s:session 20; PEXPIRE s:hits 20")
+        wait_for(lambda: eu("EXISTS", "s:session", "s:hits") == 0)
+        next_millisecond()
+        us.run("HSET s:session seen 1; INCR s:hits")
+    assert {key: stored.value for key, stored in group.converge().items()} == {b"s:hits": b"1", b"s:session": {b"seen": b"1"}}
+
+
+def test_the_output_limit_of_clients_does_not_end_a_link(start):
+    eu, us = group = form_group(start, config={"client-output-buffer-limit": "normal 64kb 0 0"})
+    assert eu("SET", "s:large", random.Random(1).randbytes(3 << 20)) == "OK"
+    assert eu("SITE", "WAIT", 1, WAIT_MS) == 1
+    ap = group.add()
+    assert ap("SITE", "JOIN", "eu") == "OK"
+    assert us("STRLEN", "s:large") == ap("STRLEN", "s:large") == 3 << 20

@@ -188,3 +188,18 @@ def test_shared_keys_are_read_only_without_an_aof(start):
     site.server.restart(appendonly="no")
     assert code(site("SET", "s:k", 1)) == "MISCONF"
     assert site.run("GET s:k; SET local 1") == [b"1", "OK"]
+
+
+def test_a_replica_with_writes_of_its_own_resyncs_when_keys_become_shared(start):
+    site = start_site(start, "eu", QUICK)
+    replica = replica_of(start, site.server, {"replica-read-only": "no"})
+    together(site.server, replica)
+    assert call(replica, "SET", "s:own", 1) == "OK"
+    site.run("SITE CREATE s:; SET s:k 1")
+    wait_for(lambda: call(replica, "KEYS", "s:*") == [b"s:k"])
+
+
+def test_the_write_category_does_not_allow_changes_of_the_group(eu):
+    eu.run("ACL SETUSER writer on nopass ~* +@read +@write")
+    for arguments in ["CREATE", "s:"], ["JOIN", "us"], ["FORGET", "us"], ["LEAVE"]:
+        assert b"no permissions" in eu("ACL", "DRYRUN", "writer", "SITE", *arguments)

@@ -15,7 +15,7 @@ from resp import Error, encode
 # Commands that affect more than their own keys: _run_global_commands() runs these.
 GLOBAL = {"flushall", "flushdb", "swapdb", "function|load", "function|delete", "function|flush", "function|restore", "pfdebug"}
 # Commands that need a second server or a cluster; tests/e2e covers them.
-NOT_GENERATED = {"migrate", "trimslots", "cluster|flushslot", "sflush", "site|create", "site|forget", "site|join", "site|leave"}
+NOT_GENERATED = {"migrate", "trimslots", "cluster|flushslot", "sflush"}
 # Types that keel or the packaged peers lack; tests/e2e/test_extension_replay.py and test_vector_sets.py cover keel's.
 UNSUPPORTED_GROUPS = {"module", "json", "timeseries", "bf", "cf", "cms", "topk", "tdigest", "vector_set", "search"}
 FIELD_TTL_COMMANDS = {"hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist", "hgetex", "hsetex"}
