@@ -34,7 +34,8 @@ Member read_member(WireReader& in) {
 
 Error lost_writes(const Member& member) {
     return Error{
-        fmt::format("site '{0}' has lost writes that it had sent, as after a restore from a backup. Run SITE "
+        fmt::format("site '{0}' has lost writes that it had sent, as after a restore or a failover "
+                    "without voters. Run SITE "
                     "FORGET {0} at another site, then SITE JOIN with DISCARD at '{0}'",
                     member.name)};
 }

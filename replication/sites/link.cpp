@@ -11,7 +11,8 @@ namespace {
 
 Error own_loss(const Group& group) {
     return Error{
-        fmt::format("site '{0}' has older data than it has reported, as after a restore from a backup. Run SITE "
+        fmt::format("site '{0}' has older data than it has reported, as after a restore or a failover "
+                    "without voters. Run SITE "
                     "FORGET {0} at another site, then SITE JOIN with DISCARD at '{0}'",
                     group.self().name)};
 }

@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include "conf/settings/replication.h"
+#include "conf/settings/sites.h"
 #include "server/info/site_report.h"
 #include "server/server.h"
 
@@ -39,6 +41,20 @@ void check_site_journal(const SiteReport& report, std::vector<Problem>& out) {
                        fmt::format("The journal will be full within {} min.", report.full_in_s / 60 + 1), kRemedy});
 }
 
+// What would go wrong after its promotion.
+void check_site_replica(const SettingsView& settings, const SiteReport& report, std::vector<Problem>& out) {
+    if (settings.replication.consistency_voters == 0)
+        out.push_back({"site_without_voters", "warning",
+                       "After a failover to this replica, the site may have to rejoin.",
+                       "Set consistency-voters on all servers of the site."});
+    const auto lacks_address = [&settings](const SiteReport::Peer& peer) {
+        return std::ranges::count(settings.sites.peers, peer.name, &SitePeer::name) == 0;
+    };
+    if (settings.sites.name != report.name || std::ranges::any_of(report.peers, lacks_address))
+        out.push_back({"site_misconfigured", "warning", "After a failover to this replica, the site would lack links.",
+                       "Give it the site-name and site-peer of its primary."});
+}
+
 }  // namespace
 
 void add_site_problems(const Server& server, std::vector<Problem>& out) {
@@ -50,6 +66,12 @@ void add_site_problems(const Server& server, std::vector<Problem>& out) {
     if (report.state == "joining" && !server.role.is_replica)
         out.push_back({"site_joining", "warning", "SITE JOIN has not completed. Requests for shared keys get LOADING.",
                        "Wait. If the command has failed, run it again."});
+    if (report.state == "none" && !server.settings.sites.peers.empty() && !server.role.is_replica &&
+        !server.loading.active())
+        out.push_back({"site_without_group", "warning",
+                       "site-peer is set, but the server is in no group. All keys are local.",
+                       "Run SITE CREATE or SITE JOIN. A site that has lost its data must rejoin."});
+    if (report.state == "active" && server.role.is_replica) check_site_replica(server.settings, report, out);
     if (!report.needs_links) return;
     for (const SiteReport::Peer& peer : report.peers) check_site_link(peer, out);
     check_site_journal(report, out);

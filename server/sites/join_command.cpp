@@ -76,8 +76,9 @@ class Joiner final : public SiteTask {
     std::int64_t loaded_us_ = 0;
 };
 
-Result<Progress> Joiner::step(Session* /*client*/, std::int64_t now_us) {
+Result<Progress> Joiner::step(Session* client, std::int64_t now_us) {
     Result<Progress> progress = run_stage(now_us);
+    if (client != nullptr && progress && *progress == Progress::done) client->written_to = deps_.stream.position();
     if (progress || (stage_ != &Joiner::delete_keys && stage_ != &Joiner::load_copy)) return progress;
     return Error{fmt::format("{}. Repeat SITE JOIN, or run SITE LEAVE here and SITE FORGET {} at another site",
                              progress.error().text(), name_)};
@@ -150,6 +151,7 @@ Result<Progress> Joiner::await_admission(std::int64_t now_us) {
     KEEL_TRY(check_shareable(deps_, shared_));  // the settings may have changed
     KEEL_TRY(apply_joining_part(site_, part, id_, shared_.prefixes));
     service_.unanswered_join_id = 0;
+    if (may_discard_) service_.discarded_until = deps_.stream.position();
     log_notice("Joining the group of site '{}' as site '{}'", sponsor_.name(), name_);
     return enter(&Joiner::delete_keys);
 }

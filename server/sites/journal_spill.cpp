@@ -3,8 +3,10 @@
 
 #include <fmt/core.h>
 
+#include "conf/settings/memory.h"
 #include "conf/settings/process.h"
 #include "conf/settings/sites.h"
+#include "datatypes/encodings/used_memory.h"
 #include "persistence/file_system.h"
 #include "persistence/temp_file.h"
 #include "protocol/base/background.h"
@@ -35,9 +37,16 @@ JournalSpill::~JournalSpill() { thread_.reset(); }
 
 std::uint64_t JournalSpill::excess_bytes() const {
     const std::uint64_t bytes = site_.get() == nullptr ? 0 : site_->journal().memory_bytes();
+    std::uint64_t limit = deps_.settings.sites.journal_memory_bytes;
+    // The journal yields before keys are evicted or writes refused.
+    if (const std::uint64_t max_bytes = deps_.settings.memory.max_bytes;
+        max_bytes != 0 && bytes > Journal::kChunkBytes) {
+        const std::uint64_t used = used_memory();
+        const std::uint64_t others = used - std::min(used, bytes);
+        limit = std::min(limit, (max_bytes - std::min(max_bytes, others)) / 4);
+    }
     // With less, the heartbeats of an idle group would spill, and keep the last segment open.
-    const auto limit = std::max<std::uint64_t>(deps_.settings.sites.journal_memory_bytes, Journal::kChunkBytes);
-    return bytes - std::min(bytes, limit);
+    return bytes - std::min(bytes, std::max<std::uint64_t>(limit, Journal::kChunkBytes));
 }
 
 bool JournalSpill::is_behind() const {

@@ -51,6 +51,8 @@ Status site_wait(SiteService& service, Context& cx) {
     if (deps.role.is_replica) return Error{"ERR SITE WAIT cannot be used on a replica"};
     Session& session = session_of(cx);
     KEEL_TRY(deps.replicator.last_write_offset(session));  // fails if a failover has lost the client's last write
+    if (session.written_to != 0 && session.written_to <= service.discarded_until)
+        return Error{"ERR SITE JOIN has replaced the shared keys since this client's last write"};
 
     // All writes of the site so far, which travel together with the client's.
     const Time time = std::max(service.site()->last_write(), service.site()->group().stable());

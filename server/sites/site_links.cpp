@@ -3,6 +3,7 @@
 
 #include "protocol/base/single_line.h"
 #include "server/core/scheduler.h"
+#include "server/storage/append_log.h"
 
 namespace keel::sites {
 
@@ -103,6 +104,7 @@ PeerStatus SiteLinks::status_of(const Member& member) const {
     const auto status = [link](LinkState state, Bytes cause) {
         return PeerStatus{.state = state, .cause = single_line(cause), .received_bytes = link->received_bytes()};
     };
+    if (deps_.append_log.refusal() != nullptr) return status(LinkState::stopped, "this site cannot write its AOF");
     if (link->state() != LinkState::up) return status(link->state(), link->cause());
     if (!link->sender().complaint.empty()) return status(LinkState::stopped, link->sender().complaint);
     if (!durable_.obstacle().empty()) return status(LinkState::stopped, durable_.obstacle());

@@ -50,6 +50,8 @@ class SiteService {
 
     // Of the last SITE JOIN, if the sponsor may have admitted it without a reply; otherwise 0.
     sites::SiteId unanswered_join_id = 0;
+    // SITE JOIN has discarded the shared writes up to this position of the command stream.
+    std::uint64_t discarded_until = 0;
 
   private:
     bool work_on_site();

@@ -220,8 +220,8 @@ def test_a_site_restored_from_an_old_backup_is_stopped(start, tmp_path):
         shutil.copytree(tmp_path / "backup", directory)
         us.restart()
         us.run("INCRBY s:n 10")
-    eu.wait_link(us, "stopped", "restore from a backup")
-    us.wait_link(eu, "stopped", "restore from a backup")
+    eu.wait_link(us, "stopped", "after a restore")
+    us.wait_link(eu, "stopped", "after a restore")
     assert us("SITE", "WAIT", 1, 20) == 0
     eu.run("SITE FORGET us")
     us.run("SITE JOIN eu DISCARD")
@@ -308,3 +308,22 @@ def test_the_output_limit_of_clients_does_not_end_a_link(start):
     ap = group.add()
     assert ap("SITE", "JOIN", "eu") == "OK"
     assert us("STRLEN", "s:large") == ap("STRLEN", "s:large") == 3 << 20
+
+
+def test_site_wait_does_not_confirm_a_write_that_a_join_has_discarded(start):
+    eu, us = form_group(start)
+    eu.run("SITE FORGET us")
+    with us.server.client() as writer:
+        assert writer("SET", "s:k", 1) == "OK"
+        us.run("SITE JOIN eu DISCARD")
+        assert code(writer("SITE", "WAIT", 1, WAIT_MS)) == "ERR"
+        assert writer("SET", "s:k", 2) == "OK" and writer("SITE", "WAIT", 1, WAIT_MS) == 1
+
+
+def test_the_journal_moves_to_disk_before_it_fills_maxmemory(start):
+    eu, _ = group = form_group(start, config={"maxmemory": "24mb"})
+    group.partition()
+    for _ in range(30):
+        eu.run(("SET s:k %s;" % ("x" * 50_000)) * 20)
+        wait_for(lambda: eu.info()["journal_memory_bytes"] < 6 << 20)
+    assert eu.info()["journal_bytes"] > 24 << 20

@@ -47,7 +47,8 @@ def test_a_partition_is_reported_by_the_primary_until_it_heals(start):
         assert eu("CONFIG", "SET", "site-journal-size", "500kb") == "OK" and eu("SET", "s:0", 1).code == "SITEFULL"
         assert eu.info()["journal_full_seconds"] == 0 and site_problems(eu.server) == {"link_down", "journal_full"}
         wait_for(lambda: scrape(replica)["keel_site_journal_keys"] == 10)
-        assert family(scrape(replica), "keel_site_link_up") == {} and site_problems(replica) == set()
+        assert family(scrape(replica), "keel_site_link_up") == {}
+        assert site_problems(replica) == {"without_voters", "misconfigured"}
         assert "links" not in api(replica, "status")["site"]
 
     group.converge()

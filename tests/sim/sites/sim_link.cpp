@@ -90,7 +90,7 @@ void Link::stop(const Error& error) {
     if (!check_peer(to_.group(), {to_.group().id(), sender_id_})) return;
     if (error.text().find("site-max-clock-skew") != Bytes::npos) return run_.count("links paused by skew");
     const auto is_blamed = [&](Bytes name) { return error.text().find(fmt::format("site '{}'", name)) != Bytes::npos; };
-    if (error.text().find("from a backup") != Bytes::npos && std::ranges::any_of(run_.restored, is_blamed))
+    if (error.text().find(" restore ") != Bytes::npos && std::ranges::any_of(run_.restored, is_blamed))
         return run_.count("links stopped after a restore");
     throw Violation{Check::link, fmt::format("a healthy link has stopped: {}", error.text())};
 }
