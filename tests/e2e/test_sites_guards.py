@@ -172,13 +172,11 @@ def test_migrate_removes_no_shared_key(eu):
         target.flowing.clear()
         migrating.send(*migrate_request(target.port, ["s:k"]))
         wait_until_blocked(eu.server, 1)
-        with eu.server.client() as creating:
-            creating.send("SITE", "CREATE", "s:")
-            wait_until_blocked(eu.server, 2)
-            target.disconnect()
-            target.flowing.set()
-            assert code(migrating.read()) == "IOERR"
-            assert creating.read() == "OK"
+        assert "while MIGRATE runs" in str(eu("SITE", "CREATE", "s:"))
+        target.disconnect()
+        target.flowing.set()
+        assert code(migrating.read()) == "IOERR"
+        eu.run("SITE CREATE s:")
         assert code(eu(*migrate_request(target.port, ["local", "s:k"]))) == "NOMERGE"
 
 
