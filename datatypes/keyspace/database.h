@@ -157,14 +157,10 @@ class Database {
     [[nodiscard]] bool due(const Entry& entry) const;
     // What a command does with a due entry that it met: removes and announces it, if that is ours to do (DueKeys).
     void expire(const Entry* entry);
-    // Removes and announces a shared key, which nothing else here does (shared_keys.h).
-    void expire_shared(const Key& key, const Entry* entry);
     // Of an entry or of a member.
     [[nodiscard]] std::optional<UnixMs> earliest_deadline();
     // The entry with the earliest deadline, null if there is none.
     [[nodiscard]] const Entry* next_due();
-    // Of the entries that expiry and eviction have skipped, the one that expires first. Null if there is none.
-    [[nodiscard]] const Entry* first_held();
     // Milliseconds that entries with a deadline have left on average; 0 if there is none. O(1), exact.
     [[nodiscard]] std::int64_t mean_ttl_ms() const;
     // Removes up to `most` entries that are due, announcing each. Returns how many.
@@ -220,7 +216,6 @@ class Database {
     void strike_members(const Entry* entry);
     void detach(const Key& key, Entry* entry);
     void remove_due_entry(const Key& key, const Entry* entry, UnixMs now);
-    void remove_expired(const Key& key, const Entry* entry, UnixMs now);
     void insert(Entry* entry, std::uint64_t hash);
     void retire(const ValueRef& value, bool lazily);
     Entry* compacted(Entry* entry);

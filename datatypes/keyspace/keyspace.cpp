@@ -121,8 +121,6 @@ const Entry* Database::next_due() {
     return entry;
 }
 
-const Entry* Database::first_held() { return deadlines_->first_held(); }
-
 const Entry* Database::random(KeyScope scope, Random& random) const {
     constexpr int kTries = 100;
     for (int i = 0; i < kTries; ++i) {
@@ -387,20 +385,7 @@ void Database::expire(const Entry* entry) {
 }
 
 void Database::remove_due_entry(const Key& key, const Entry* entry, UnixMs now) {
-    if (!home_.shared.contains(index_, key.text)) remove_expired(key, entry, now);
-}
-
-// The clock of the site that has removed it first can be ahead.
-void Database::expire_shared(const Key& key, const Entry* entry) {
-    remove_expired(key, entry, std::max(home_.now(), entry->deadline()));
-}
-
-void Database::remove_expired(const Key& key, const Entry* entry, UnixMs now) {
-    ++home_.counters.expired;
-    home_.expiry_lag.add(now - entry->deadline());
-    home_.listener_.on_expired(*this, *entry);
-    home_.remove(*this, key, entry, ChangeCause::expiry, home_.lazy_expire);
-    home_.listener_.on_removed();
+    if (!home_.shared.contains(index_, key.text)) home_.remove_expired(*this, key, entry, now);
 }
 
 std::size_t Database::remove_due(UnixMs now, std::size_t most) {
@@ -416,7 +401,7 @@ std::size_t Database::remove_due(UnixMs now, std::size_t most) {
         }
         if (hooks_.views() != nullptr && !prepare_feed_for_expiry(*this, entry->key())) break;
         ++home_.counters.expired_actively;
-        remove_expired(Key{entry->key()}, entry, now);
+        home_.remove_expired(*this, Key{entry->key()}, entry, now);
         ++removed;
     }
     return removed;
@@ -657,6 +642,21 @@ void Keyspace::share_prefixes(std::vector<std::string> prefixes) {
     shared.prefixes = std::move(prefixes);
     db(0).deadlines_->release_held();
     expiry_tree_.invalidate(0);
+}
+
+const Entry* Keyspace::first_held() { return db(0).deadlines_->first_held(); }
+
+// The clock of the site that has removed it first can be ahead.
+void Keyspace::expire_shared(const Key& key, const Entry* entry) {
+    remove_expired(db(0), key, entry, std::max(now(), entry->deadline()));
+}
+
+void Keyspace::remove_expired(Database& db, const Key& key, const Entry* entry, UnixMs now) {
+    ++counters.expired;
+    expiry_lag.add(now - entry->deadline());
+    listener_.on_expired(db, *entry);
+    remove(db, key, entry, ChangeCause::expiry, lazy_expire);
+    listener_.on_removed();
 }
 
 void Keyspace::pause_resize(bool on) {

@@ -113,6 +113,10 @@ class Keyspace {
     [[nodiscard]] const SlotFilter* hidden_slots() const { return hidden_slots_.get(); }
     [[nodiscard]] bool is_hidden(Bytes key) const { return hidden_slots_ != nullptr && (*hidden_slots_)[slot_of(key)]; }
     void share_prefixes(std::vector<std::string> prefixes);
+    // The shared key that expires first, of those that the expiry index holds aside. Null if there is none.
+    [[nodiscard]] const Entry* first_held();
+    // Removes and announces a shared key, which nothing else here does (shared_keys.h).
+    void expire_shared(const Key& key, const Entry* entry);
     // Database::size() without the hidden keys.
     [[nodiscard]] std::size_t visible_size(const Database& db) const;
     [[nodiscard]] bool may_evict(const Database& db, const Entry& entry) const {
@@ -174,6 +178,7 @@ class Keyspace {
     ExpiryTree::Earliest find_earliest_expiry();
     void update_read_touching();
     void update_hooks();
+    void remove_expired(Database& db, const Key& key, const Entry* entry, UnixMs now);
     void set_now_of_namespaces();
     Entry* find_and_count(Database& db, const Key& key);
     // The lookups of a Database that has namespaces.

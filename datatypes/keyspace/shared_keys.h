@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   1. A shared key is neither evicted nor moved to the tier.
-//   2. An expired shared key is hidden, but only the site removes it (Database::first_held). It does so before each write.
+//   2. An expired shared key is hidden, but only the site removes it (Keyspace::first_held). It does so before each write.
 #pragma once
 
 #include <absl/functional/function_ref.h>

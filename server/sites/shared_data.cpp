@@ -152,7 +152,7 @@ void SharedData::erase(Bytes key, bool has_expired) {
     const Entry* const entry = stored_entry(deps_.keyspace, key);
     if (entry == nullptr) return;
     if (!has_expired || !entry->has_deadline()) return must_run({"UNLINK", key});
-    deps_.keyspace.db(0).expire_shared(Key{key}, entry);
+    deps_.keyspace.expire_shared(Key{key}, entry);
     deps_.executor.drain_effects();
 }
 

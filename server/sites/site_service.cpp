@@ -132,7 +132,7 @@ bool SiteService::write_records(std::int64_t now_us) {
 }
 
 const Entry* SiteService::first_expired() const {
-    const Entry* const entry = deps_.keyspace.db(0).first_held();
+    const Entry* const entry = deps_.keyspace.first_held();
     return entry != nullptr && entry->due(deps_.keyspace.now()) ? entry : nullptr;
 }
 

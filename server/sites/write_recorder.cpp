@@ -77,7 +77,7 @@ const Entry* WriteRecorder::remove_if_expired(Bytes key) {
     const Entry* const entry = stored_entry(deps_.keyspace, key);
     if (entry == nullptr || !deps_.keyspace.db(0).due(*entry)) return entry;
     site_->record_expiry(key, entry->deadline(), deps_.keyspace.now());
-    deps_.keyspace.db(0).expire_shared(Key{key}, entry);
+    deps_.keyspace.expire_shared(Key{key}, entry);
     return nullptr;
 }
 
