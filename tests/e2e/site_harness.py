@@ -119,12 +119,19 @@ class Site:
         except AssertionError as error:
             raise AssertionError("%s; %r reports %s" % (error, self, self.info())) from None
 
+    def _wait_for_aof(self, sig):
+        """Under everysec, a crash loses the writes that wait in memory for a running fsync."""
+        if sig == signal.SIGKILL and self.server.alive():
+            wait_for(lambda: self.server.info("persistence").get("aof_buffer_length", "0") == "0", what="an empty AOF buffer")
+
     def kill(self, sig=signal.SIGKILL):
+        self._wait_for_aof(sig)
         self.server.kill(sig)
         self.server.wait_exit()
 
     def restart(self, sig=signal.SIGTERM):
         """Of the primary, also after kill()."""
+        self._wait_for_aof(sig)
         restarted(self.server, sig)
 
     def promote(self, server):

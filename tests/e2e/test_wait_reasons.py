@@ -19,6 +19,7 @@ import clusters
 import group
 import levels
 import model_store
+import site_harness
 import slicing
 import slot_migrations
 import tiers
@@ -147,6 +148,20 @@ def state_file(start, cleanup):
     assert run(node, "CONFIG", "SET", "cluster-require-full-coverage", "no") == "OK"
     return Wait(node, lambda ms: ["CLUSTER", "DELSLOTS", 0], "OK", "OK", release=stall_renames(node, cleanup), reply="OK",
                 successor=successor)
+
+
+def sites(start, cleanup):
+    site = site_harness.start_site(start, "eu")
+    site.run("SITE CREATE s:")
+    return Wait(site.server, lambda ms: ["SITE", "WAIT", 1, ms], 0)
+
+
+def site_request(start, cleanup):
+    pair = site_harness.SiteGroup(start, {"site-timeout": LONG_MS})
+    eu, us = pair.add(), pair.add()
+    eu.run("SITE CREATE s:")
+    pair.partition(silently=True)
+    return Wait(us.server, lambda ms: ["SITE", "JOIN", "eu"], release=pair.heal, reply="OK")
 
 
 def shutdown(start, cleanup):
@@ -281,14 +296,14 @@ def assert_completes(wait, client):
 
 # ---- Timeouts
 
-@reasons("timeout", keys, acknowledgements, migration, store_job, store_sync, session_read, slot_order)
+@reasons("timeout", keys, sites, acknowledgements, migration, store_job, store_sync, session_read, slot_order)
 def test_timeout(wait):
     with wait.server.client() as client:
         assert client.pipeline([wait.command(200), ["PING"]]) == [wait.timeout_reply, "PONG"]
     assert blocked_clients(wait.server) == 0
 
 
-@reasons("timeout", sliced_reply, state_file, shutdown, *DEFERRED)
+@reasons("timeout", sliced_reply, site_request, state_file, shutdown, *DEFERRED)
 def test_a_wait_without_a_timeout_outlasts_the_timeout_for_idle_clients(wait):
     with suspended(wait) as (client, _), wait.server.client() as idle:
         assert wait.server.info("clients")["clients_in_timeout_table"] == "0"
@@ -300,7 +315,8 @@ def test_a_wait_without_a_timeout_outlasts_the_timeout_for_idle_clients(wait):
 
 # ---- Disconnects
 
-@reasons("disconnect", keys, acknowledgements, migration, store_job, store_sync, session_read, slot_order, state_file, shutdown)
+@reasons("disconnect", keys, acknowledgements, migration, store_job, store_sync, session_read, slot_order, state_file, shutdown,
+         sites, site_request)
 def test_disconnect(wait):
     with suspended(wait):
         pass
@@ -340,7 +356,7 @@ def test_the_deferred_request_of_a_killed_client_never_runs(wait):
 # ---- CLIENT UNBLOCK
 
 @pytest.mark.parametrize("how", ["TIMEOUT", "ERROR"])
-@reasons("CLIENT UNBLOCK", keys, acknowledgements, migration, store_job, store_sync, slot_order, state_file)
+@reasons("CLIENT UNBLOCK", keys, sites, acknowledgements, migration, store_job, store_sync, slot_order, state_file)
 def test_client_unblock(wait, how):
     with suspended(wait) as (client, client_id):
         assert run(wait.server, "CLIENT", "UNBLOCK", client_id, how) == 1
@@ -350,7 +366,7 @@ def test_client_unblock(wait, how):
     assert wait.server.info("stats")["migrate_cached_sockets"] == "0"
 
 
-@reasons("CLIENT UNBLOCK", sliced_reply, session_read, shutdown, *DEFERRED)
+@reasons("CLIENT UNBLOCK", sliced_reply, site_request, session_read, shutdown, *DEFERRED)
 def test_client_unblock_does_not_apply(wait):
     with suspended(wait) as (client, client_id):
         assert [run(wait.server, "CLIENT", "UNBLOCK", client_id, how) for how in ("TIMEOUT", "ERROR")] == [0, 0]
@@ -367,7 +383,7 @@ def change_role(wait):
     wait_for(lambda: group.replication(wait.server)["role"] == "slave", 30)
 
 
-@reasons("role change", keys, acknowledgements, migration, store_sync, slot_order)
+@reasons("role change", keys, sites, site_request, acknowledgements, migration, store_sync, slot_order)
 def test_role_change(wait):
     with suspended(wait) as (client, _):
         change_role(wait)
@@ -467,7 +483,7 @@ def test_no_client_is_suspended_inside_multi(wait):
         assert client.pipeline([["MULTI"], wait.command(timeout_ms), ["EXEC"]]) == ["OK", "QUEUED", [wait.reply_in_multi]]
 
 
-@reasons("MULTI", store_job, store_sync, shutdown)
+@reasons("MULTI", store_job, sites, site_request, store_sync, shutdown)
 def test_the_command_is_refused_inside_multi(wait):
     with wait.server.client() as client:
         replies = client.pipeline([["MULTI"], wait.command(LONG_MS), ["EXEC"]])

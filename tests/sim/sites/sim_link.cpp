@@ -27,7 +27,8 @@ void Link::notice_restarts() {
     if (std::exchange(from_generation_, from_.generation()) != from_.generation()) sender_.reset();
     if (std::exchange(to_generation_, to_.generation()) == to_.generation()) return;
     disconnect();
-    report_ = {};
+    static const Greeting kNoReport;
+    report_ = kNoReport;
 }
 
 void Link::connect() {
