@@ -20,6 +20,7 @@ import shutil
 import statistics
 import subprocess
 import tempfile
+import time
 from contextlib import ExitStack
 from typing import Callable, Dict, List, Optional
 
@@ -162,6 +163,7 @@ def count_each(server: CountedServer, requests: List[Request], times: int = 7) -
     counts = []
     for _ in range(1 + times):
         server.run(requests)
+        time.sleep(0.1)  # or the next count would get a part of the background freeing
         counts.append(server.count())
     return statistics.median_low(counts[1:])
 
