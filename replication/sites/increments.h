@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The increments of one cell that a late put or clear may have to keep. Each takes about four bytes.
+// The increments of one cell that a late put or clear may have to keep. Each takes a few bytes.
 //
 //     for each site    block -> block -> ...        block: | time since the previous one, varint | delta, zigzag | ... |
 //
