@@ -13,11 +13,13 @@ option(KEEL_FUZZ_COVERAGE "instrument for coverage, which fuzzing needs and repl
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
+# GCC collects no garbage below 1 GB. It then compiles faster, and generates the same code.
+set(KEEL_GCC_HEAP --param=ggc-min-heapsize=1000000)
 find_program(CCACHE ccache)
 if(CCACHE)
   # Paths are hashed relative to the clone, so that all clones share one cache. tools/lib.sh reads the hit rate from the log.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
-      CCACHE_STATSLOG=${PROJECT_BINARY_DIR}/ccache.log ${CCACHE})
+      CCACHE_IGNOREOPTIONS=${KEEL_GCC_HEAP} CCACHE_STATSLOG=${PROJECT_BINARY_DIR}/ccache.log ${CCACHE})
 endif()
 
 find_package(Boost 1.81 REQUIRED)
@@ -59,6 +61,7 @@ endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC warns of every coroutine frame that holds a local type, unless its source is the main file: never in a unity build.
   target_compile_options(keel_options INTERFACE -Wno-subobject-linkage)
+  target_compile_options(keel_options INTERFACE ${KEEL_GCC_HEAP})
 endif()
 target_compile_definitions(keel_options INTERFACE XXH_INLINE_ALL)
 # Code of others: their warnings are not ours to fix.

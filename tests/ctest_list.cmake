@@ -1,7 +1,8 @@
 # What ctest runs, and against which binaries (docs/testing.md). tools/test sets the variables; a plain `ctest` in a
 # build folder runs that folder's own unit tests and black-box suite.
 #
-# KEEL_TEST_MODE     quick, normal, extended or long; each includes the one before. What extended adds has the label `extended`
+# KEEL_TEST_MODE     quick, normal, extended or long; each includes the one before. What extended adds has the label `extended`.
+#                    sanitizers is normal with KEEL_ASAN_DIR
 # KEEL_TEST_AREA     an area of areas.txt, to which the unit tests are restricted; empty: all
 # KEEL_PYTHON        the Python that has the distribution's pytest and redis modules
 # KEEL_PEER_SERVER   a redis-server 7.0 to compare with; empty: no comparing
@@ -9,7 +10,7 @@
 # KEEL_ASAN_DIR      the build folder of the asan preset, whose programs are run as well; empty: none
 # KEEL_TSAN_DIR      the same of the tsan preset, for what threads do
 # KEEL_FUZZ_DIR      the same for the fuzz preset
-set(KEEL_TEST_MODE normal CACHE STRING "how much ctest runs: quick, normal, extended, long")
+set(KEEL_TEST_MODE normal CACHE STRING "how much ctest runs: quick, normal, extended, sanitizers, long")
 set(KEEL_TEST_AREA "" CACHE STRING "the area to which the unit tests are restricted")
 set(KEEL_PYTHON /usr/bin/python3 CACHE FILEPATH "the Python with pytest and redis")
 set(KEEL_PEER_SERVER /usr/bin/redis-server CACHE FILEPATH "the redis-server 7.0 to compare with")
@@ -52,7 +53,7 @@ if(long)
 endif()
 if(KEEL_ASAN_DIR)
   add_cpu_test(asan.unit ${KEEL_ASAN_DIR}/tests/keel_unit_tests ${unit_options} ${unit_selection})
-  set_tests_properties(asan.unit PROPERTIES LABELS "unit;asan;extended" TIMEOUT 3600)
+  set_tests_properties(asan.unit PROPERTIES LABELS "unit;asan" TIMEOUT 3600)
 endif()
 # A report does not end the program, whose exit status tells of it, nor does the fork of a program with threads.
 # A child that slept before its exit would keep the lock of a killed server.
@@ -291,7 +292,7 @@ add_cpu_test(sim.sites $<TARGET_FILE:keel_sites_sim> --seeds ${site_seeds})
 add_cpu_test(sim.sites.stale_report $<TARGET_FILE:keel_sites_sim> --from 3706 --seeds 1)
 list(APPEND sim_tests sim.sites sim.sites.stale_report)
 foreach(rule hybrid-clock durable relay restarts stable-journal stable-history stamp-order late-clear wrapping lasting-ttl
-             creation-ttl expiry-record expiry-wait expiry-place repeated-forget)
+             creation-ttl expiry-record expiry-wait expiry-place merge-expiry own-join repeated-forget)
   add_cpu_test(sim.sites.without.${rule} $<TARGET_FILE:keel_sites_sim> --seeds 5000 --without ${rule})
   list(APPEND sim_tests sim.sites.without.${rule})
 endforeach()
@@ -324,7 +325,7 @@ set(e2e_newest test_namespace_feed test_settings_cluster test_settings_compariso
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection)
-# Files that CI also runs with sanitizers: networking, scripting, loading and replication.
+# Files that `tools/test --sanitizers` runs: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
              test_backup_credentials test_vector_sets test_search_server test_search_persistence test_search_aggregate test_search_model
@@ -392,7 +393,7 @@ if(long)
   add_e2e(forkless.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_SNAPSHOT_METHOD=forkless")
 endif()
 if(KEEL_ASAN_DIR)
-  add_e2e(asan.e2e ${KEEL_ASAN_DIR}/keel-server "e2e;asan;extended")
+  add_e2e(asan.e2e ${KEEL_ASAN_DIR}/keel-server "e2e;asan")
 endif()
 if(KEEL_TSAN_DIR)
   add_e2e(tsan.e2e ${KEEL_TSAN_DIR}/keel-server "e2e;tsan" "${tsan_options};KEEL_TEST_THREADS=4")
@@ -620,12 +621,14 @@ if(KEEL_PEER_SERVER AND NOT KEEL_TEST_MODE STREQUAL "quick")
   set_tests_properties(log_peer PROPERTIES LABELS persistence TIMEOUT 900 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
 endif()
 
-# CI runs the linters and the search for dead code before it builds anything (tools/test --checks).
+# CI runs the linters before it builds anything (tools/test --checks).
 if(long)
   add_entry(check ${PROJECT_SOURCE_DIR}/tools/test --checks)
+  add_entry(checks.dead_code ${PROJECT_SOURCE_DIR}/tools/test --dead-code)
   add_entry(analyzer.1 ${PROJECT_SOURCE_DIR}/tools/check --analyzer --half 1)
   add_entry(analyzer.2 ${PROJECT_SOURCE_DIR}/tools/check --analyzer --half 2)
-  set_tests_properties(check analyzer.1 analyzer.2 PROPERTIES LABELS check TIMEOUT 7200 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
+  set_tests_properties(check checks.dead_code analyzer.1 analyzer.2
+                       PROPERTIES LABELS check TIMEOUT 7200 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 endif()
 
 # The checks fail for planted findings, and the areas and parts are complete; instructions that a request takes, against a baseline.
@@ -662,11 +665,11 @@ if(KEEL_FUZZ_DIR)
     endif()
     add_entry(fuzz.${name} ${KEEL_FUZZ_DIR}/tests/${name} -print_final_stats=1 -verbosity=0
              -artifact_prefix=${KEEL_FUZZ_DIR}/${name}- ${work})
-    set_tests_properties(fuzz.${name} PROPERTIES LABELS "fuzz;extended" TIMEOUT 900 PROCESSORS ${core_slots})
+    set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz TIMEOUT 900 PROCESSORS ${core_slots})
   endforeach()
-elseif(extended)
+elseif(long OR KEEL_TEST_MODE STREQUAL "sanitizers")
   add_entry(fuzz ${CMAKE_COMMAND} -E echo "clang with libFuzzer is not installed")
-  set_tests_properties(fuzz PROPERTIES LABELS "fuzz;extended" SKIP_REGULAR_EXPRESSION "not installed")
+  set_tests_properties(fuzz PROPERTIES LABELS fuzz SKIP_REGULAR_EXPRESSION "not installed")
 endif()
 
 finish_entries()

@@ -88,9 +88,10 @@ CHECK_NEEDS=(
     "shellcheck                | has_program shellcheck                 | shellcheck"
     "ESLint                    | has_program eslint                     | eslint"
 )
+# The same for the builds with AddressSanitizer.
+FUZZER_NEED="clang with libFuzzer | has_fuzzer | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"
 # The same for tools/test --extended.
 EXTENDED_NEEDS=(
-    "clang with libFuzzer      | has_fuzzer                             | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"
     "python3-yaml (Kubernetes manifests) | has_python yaml              | python3-yaml"
     "python3-kubernetes (API types) | has_python kubernetes.client      | python3-kubernetes"
     "Chromium (dashboard test) | has_program chromium                   | chromium"
@@ -319,6 +320,9 @@ explain_unknown() {   # required|wished MISSING...
 }
 
 # --- building ---
+# For compilers, which otherwise spend much of their time on page faults.
+with_huge_pages() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864 "$@"; }
+
 # build PRESET [cmake -D options] [-- targets]: configures when something changed and builds, showing ninja's progress.
 build() {
     local preset=$1 options=() targets=() compiler log=$KEEL_ROOT/build/$1.configure.log
@@ -332,7 +336,7 @@ build() {
     rm -f "$KEEL_ROOT/build/$preset/ccache.log"
     ( cd "$KEEL_ROOT"
       cmake --preset "$preset" "${options[@]}" >"$log" 2>&1 || { cat "$log"; exit 1; }
-      cmake --build "build/$preset" -j "$KEEL_JOBS" "${targets[@]}"
+      with_huge_pages cmake --build "build/$preset" -j "$KEEL_JOBS" "${targets[@]}"
     ) || die "building the $preset preset failed; the reason stands above."
     report_cache_hits "$KEEL_ROOT/build/$preset/ccache.log"
 }
