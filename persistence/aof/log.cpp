@@ -200,6 +200,7 @@ bool Log::write_postponed() {
         const std::uint64_t under_way = chain_.offset() - durable_.offset();
         return when_synced_ || !syncs_.has_room_for(buffered_, under_way, file_, now_ms_);
     }
+    if (writes_overlap_sync_ && !gone_by(last_sync_ms_, kSlowSyncMs)) return false;
     if (postponed_ms_ == 0) postponed_ms_ = now_ms_;
     if (!gone_by(postponed_ms_, kMostPostponedMs)) return true;
     ++delayed_syncs_;
@@ -317,11 +318,13 @@ void Log::start_sync() {
     if (!syncs_.begin(file_, durable_.position(), chain_, now_ms_, sync_failed_, done)) return;
     dirty_ = false;
     sync_requested_ = sync_requested_ && !buffer_.empty();
+    writes_overlap_sync_ = std::exchange(is_request_frequent_, false) && !was_sync_slow_;
     last_sync_ms_ = now_ms_;
 }
 
 void Log::on_synced(const SyncLanes::Done& sync) {
     if (!syncs_.any()) sync_failed_->store(false);
+    was_sync_slow_ = gone_by(last_sync_ms_, kSlowSyncMs);
     const bool current = sync.file == (file_ ? file_ : previous_);
     if (!sync.status) {
         fail(Trouble::sync, sync.status.error());

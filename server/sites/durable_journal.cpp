@@ -45,13 +45,13 @@ bool DurableJournal::request(const Site& site) {
     }
     if (requests_.size() == kMaxRequests) requests_.pop_back();  // the new one implies it
     deps_.stream.hand_over();
+    deps_.append_log.request_fsync(/*is_frequent=*/true);
     Request& request = requests_.emplace_back(Request{JournalMark::end_of(site), {}});
     if (node.voters().active()) {
         request.needed = watermarks.need_for_write(ConsistencyLevel::strong, node.history().offset());
         watermarks.flush(false);
     } else {
         request.needed.disk = deps_.append_log.said_offset();
-        deps_.append_log.request_fsync();
     }
     return true;
 }

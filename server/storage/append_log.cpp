@@ -124,8 +124,8 @@ Status AppendLog::close() {
 
 bool AppendLog::is_enabled() const { return on_ || deps_.settings.aof.enabled; }
 
-void AppendLog::request_fsync() {
-    if (on_) parts_->log.request_sync();
+void AppendLog::request_fsync(bool is_frequent) {
+    if (on_) parts_->log.request_sync(is_frequent);
 }
 
 // ---- Replies

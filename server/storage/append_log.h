@@ -95,8 +95,8 @@ class AppendLog final : private DurabilityListener {
     [[nodiscard]] bool on() const { return on_; }
     // The same, or its first rewrite is scheduled.
     [[nodiscard]] bool is_enabled() const;
-    // Fsyncs what was logged so far soon, under any appendfsync.
-    void request_fsync();
+    // Fsyncs what was logged so far soon, under any appendfsync. See aof::Log::request_sync().
+    void request_fsync(bool is_frequent = false);
     // The session's output from `reply_at` on (Session::output_end) waits for all that was done so far, under appendfsync
     // always.
     void bind(Session& session, std::uint64_t reply_at);

@@ -120,7 +120,7 @@ class Site:
             raise AssertionError("%s; %r reports %s" % (error, self, self.info())) from None
 
     def _wait_for_aof(self, sig):
-        """Under everysec, a crash loses the writes that wait in memory for a running fsync."""
+        """Under everysec, a crash loses the writes that wait in memory for a slow fsync, as on a loaded machine."""
         if sig == signal.SIGKILL and self.server.alive():
             wait_for(lambda: self.server.info("persistence").get("aof_buffer_length", "0") == "0", what="an empty AOF buffer")
 

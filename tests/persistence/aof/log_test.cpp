@@ -292,6 +292,31 @@ TEST_CASE_METHOD(OnEverysec, "log: under everysec a write waits two seconds for 
     CHECK(life.log.buffer_bytes() == 0);
 }
 
+TEST_CASE_METHOD(OnEverysec, "log: a write waits for a frequent sync only while the disk is slow") {
+    const auto begin_sync = [this] {
+        life.helper.run_all();
+        life.set("a", "1");
+        life.log.request_sync(/*is_frequent=*/true);
+        life.turn(1);
+        REQUIRE(life.log.sync_pending());
+    };
+    const auto write_waits = [this](std::int64_t after_ms) {
+        life.set("b", "2");
+        life.turn(after_ms);
+        return life.log.buffer_bytes() > 0;
+    };
+    begin_sync();
+    CHECK_FALSE(write_waits(1));
+    CHECK(write_waits(Log::kSlowSyncMs));
+    begin_sync();
+    CHECK(write_waits(1));
+    begin_sync();
+    const std::uint64_t covered = life.log.written_offset();
+    CHECK_FALSE(write_waits(1));
+    life.helper.run_all();
+    CHECK(life.log.durable_offset() == covered);
+}
+
 TEST_CASE("log: a full disk refuses writes in Redis' words, and takes them again when there is room") {
     const QuietLog quiet;
     for (const Fsync policy : {Fsync::always, Fsync::everysec, Fsync::no}) {
