@@ -288,11 +288,9 @@ if(long)
   set(site_seeds 10000)
 endif()
 add_cpu_test(sim.sites $<TARGET_FILE:keel_sites_sim> --seeds ${site_seeds})
-# A sender has a report from before the receiver's restore, with later stamps than the receiver has now.
-add_cpu_test(sim.sites.stale_report $<TARGET_FILE:keel_sites_sim> --from 3706 --seeds 1)
-list(APPEND sim_tests sim.sites sim.sites.stale_report)
+list(APPEND sim_tests sim.sites)
 foreach(rule hybrid-clock durable relay restarts stable-journal stable-history stamp-order late-clear wrapping lasting-ttl
-             creation-ttl expiry-record expiry-wait expiry-place merge-expiry own-join repeated-forget)
+             creation-ttl expiry-record expiry-wait expiry-place current-report merge-expiry own-join repeated-forget)
   add_cpu_test(sim.sites.without.${rule} $<TARGET_FILE:keel_sites_sim> --seeds 5000 --without ${rule})
   list(APPEND sim_tests sim.sites.without.${rule})
 endforeach()

@@ -25,18 +25,23 @@ Result<std::string> decompress(Bytes compressed) {
     static constexpr ErrorText kCorrupt{"compressed data is corrupt"};
     thread_local const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context{ZSTD_createDCtx(), ZSTD_freeDCtx};
     ZSTD_DCtx_reset(context.get(), ZSTD_reset_session_only);
-    const std::size_t declared = ZSTD_getFrameContentSize(compressed.data(), compressed.size());
-    if (declared >= ZSTD_CONTENTSIZE_ERROR) return kCorrupt;
     std::string bytes;
-    ZSTD_inBuffer in{compressed.data(), compressed.size(), 0};
-    for (std::size_t filled = 0;;) {
-        bytes.resize(std::min(declared, std::max(kFirstBytes, 2 * filled)));
-        ZSTD_outBuffer out{bytes.data(), bytes.size(), filled};
-        const std::size_t left = ZSTD_decompressStream(context.get(), &out, &in);
-        if (left == 0 && out.pos == declared && in.pos == in.size) return bytes;
-        if (left == 0 || ZSTD_isError(left) != 0 || out.pos == filled) return kCorrupt;
-        filled = out.pos;
-    }
+    do {
+        const std::size_t declared = ZSTD_getFrameContentSize(compressed.data(), compressed.size());
+        if (declared >= ZSTD_CONTENTSIZE_ERROR) return kCorrupt;
+        const std::size_t begin = bytes.size();
+        ZSTD_inBuffer in{compressed.data(), compressed.size(), 0};
+        for (std::size_t filled = 0;;) {
+            bytes.resize(begin + std::min(declared, std::max(kFirstBytes, 2 * filled)));
+            ZSTD_outBuffer out{bytes.data() + begin, bytes.size() - begin, filled};
+            const std::size_t left = ZSTD_decompressStream(context.get(), &out, &in);
+            if (left == 0 && out.pos == declared) break;
+            if (left == 0 || ZSTD_isError(left) != 0 || out.pos == filled) return kCorrupt;
+            filled = out.pos;
+        }
+        compressed.remove_prefix(in.pos);
+    } while (!compressed.empty());
+    return bytes;
 }
 
 }  // namespace keel::sites

@@ -10,6 +10,7 @@
 namespace keel::sites {
 
 [[nodiscard]] std::string compress(Bytes bytes);
+// Of one result of compress(), or of several in a row.
 // Allocates in proportion to the actual content, not to the size that the input declares.
 [[nodiscard]] Result<std::string> decompress(Bytes compressed);
 

@@ -19,6 +19,8 @@ struct CellRef {
 
 class Data {
   public:
+    // kNoExpiry also if the key does not exist.
+    [[nodiscard]] virtual UnixMs expiry_of(Bytes key) const = 0;
     // Afterwards the key has `expiry_ms`. Without one it exists, and keeps its own.
     virtual void put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) = 0;
     virtual void remove(const CellRef& cell) = 0;

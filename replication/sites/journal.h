@@ -23,9 +23,7 @@ namespace keel::sites {
 class SpilledChunk {
   public:
     virtual ~SpilledChunk() = default;
-    // Blocks. May be called on any thread, and in a forked child.
-    [[nodiscard]] virtual Result<std::string> read() const = 0;
-    // The same as a frame of compress().
+    // A frame of compress(). Blocks. May be called on any thread, and in a forked child.
     [[nodiscard]] virtual Result<std::string> read_compressed() const = 0;
 };
 

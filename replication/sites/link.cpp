@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "replication/sites/compression.h"
+
 namespace keel::sites {
 
 namespace {
@@ -18,26 +20,33 @@ Error own_loss(const Group& group) {
 }
 
 // `follower` has the new records of the restored site, and `other` the lost ones.
-Error fork_error(const Group& group, const Member& restored, const Member& follower, const Member& other) {
+Error fork_error(const Group& group, const Member& restored, Bytes follower, Bytes other) {
     if (&restored == &group.self()) return own_loss(group);
-    if (&restored == &follower || &restored == &other) return lost_writes(restored);
+    if (restored.name == follower || restored.name == other) return lost_writes(restored);
     return Error{
         fmt::format("sites '{1}' and '{2}' have different writes of site '{0}', as after its restore from a backup. "
                     "Run SITE FORGET for '{0}' and '{1}' at '{2}', then SITE JOIN with DISCARD at both",
-                    restored.name, follower.name, other.name)};
+                    restored.name, follower, other)};
 }
 
-Status check_branches(const Group& group, const Greeting& peer) {
+// A new site delivers its own join if its sponsor cannot. But a site that is leaving must not get its records in that way:
+// the others remove it without waiting for a site that they do not know.
+Status check_sender(const Group& group, const Greeting& sender) {
+    const bool is_new = sender.group == group.id() && group.find(sender.site) == nullptr;
+    if (is_new && std::ranges::count(group.members(), Member::State::leaving, &Member::state) == 0) return {};
+    return check_peer(group, sender);
+}
+
+Status check_branches(const Group& group, const Greeting& peer, Bytes peer_name) {
     if (group.restarts() == peer.restarts) return {};
-    const Member& sender = *group.find(peer.site);
     for (const Restart& restart : group.restarts()) {
         if (has_bypassed(restart, peer.restarts, peer.vector.of(restart.stamp.site), peer.stable))
-            return fork_error(group, *group.find(restart.stamp.site), group.self(), sender);
+            return fork_error(group, *group.find(restart.stamp.site), group.self().name, peer_name);
     }
     for (const Restart& restart : peer.restarts) {
         const Member* const author = group.find(restart.stamp.site);
         if (author != nullptr && has_bypassed(restart, group.restarts(), author->last, group.stable()))
-            return fork_error(group, *author, sender, group.self());
+            return fork_error(group, *author, peer_name, group.self().name);
     }
     return {};
 }
@@ -119,9 +128,15 @@ Status check_peer(const Group& group, const Greeting& peer) {
     return Error{fmt::format("two sites have the name '{0}'. Run SITE FORGET {0}, and join them again", member->name)};
 }
 
+std::string Frame::compressed() const {
+    std::string out = compress(bytes);
+    if (spilled != nullptr) out += *spilled;
+    return out;
+}
+
 Sender::Sender(const Greeting& receiver) : known_(receiver.vector) { known_.raise(Stamp{kMaxTime, receiver.site}); }
 
-bool Sender::append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch) {
+bool Sender::append_records(Frame& frame, const Journal& journal, const JournalMark& durable, Fetch fetch) {
     constexpr int kMaxSkippedChunks = 256;
     position_ = std::max(position_, journal.begin());
     for (int skipped = 0; has_more(durable) && skipped < kMaxSkippedChunks; ++skipped) {
@@ -133,10 +148,17 @@ bool Sender::append_records(std::string& frame, const Journal& journal, const Jo
         }
         const ChunkBytes bytes = chunk.bytes != nullptr ? chunk.bytes : fetch(chunk);
         if (bytes == nullptr) return false;
-        for (Bytes rest = Bytes{*bytes}.substr(position_ - chunk.begin, end - position_); !rest.empty();) {
-            const Result<Record> record = Record::take(rest);
-            KEEL_CHECK(record.has_value());
-            if (!known_.covers(record->stamp)) frame.append(record->bytes);
+        const auto unsent = [&](Bytes records) { return records.substr(position_ - chunk.begin, end - position_); };
+        const auto is_known = [this](const Stamp& stamp) { return known_.covers(stamp); };
+        if (chunk.bytes != nullptr) {
+            append_unknown(frame.bytes, unsent(*bytes));
+        } else if (position_ == chunk.begin && end == chunk.end &&
+                   std::ranges::none_of(chunk.last.stamps(), is_known)) {
+            frame.spilled = bytes;
+        } else {
+            const Result<std::string> records = decompress(*bytes);
+            KEEL_CHECK(records.has_value());  // its checksum was verified
+            append_unknown(frame.bytes, unsent(*records));
         }
         position_ = end;
         break;
@@ -144,17 +166,26 @@ bool Sender::append_records(std::string& frame, const Journal& journal, const Jo
     return true;
 }
 
+void Sender::append_unknown(std::string& out, Bytes records) const {
+    while (!records.empty()) {
+        const Result<Record> record = Record::take(records);
+        KEEL_CHECK(record.has_value());
+        if (!known_.covers(record->stamp)) out.append(record->bytes);
+    }
+}
+
 Status Receiver::take_frame(const Site& site, std::string frame) {
     KEEL_CHECK(!has_records());
     const Group& group = site.group();
     Bytes records = frame;
     KEEL_TRY(Greeting sender, Greeting::take(records));
-    KEEL_TRY(check_peer(group, sender));
-    if (const Bytes name = group.find(sender.site)->name; name != sender_name_)
-        return Error{fmt::format("the address of site '{}' leads to site '{}'. Check site-peer", sender_name_, name)};
+    KEEL_TRY(check_sender(group, sender));
+    if (const Member* const member = group.find(sender.site); member != nullptr && member->name != sender_name_)
+        return Error{
+            fmt::format("the address of site '{}' leads to site '{}'. Check site-peer", sender_name_, member->name)};
     if (sender.vector.of(group.self().id) > group.self().last || sender.stable > group.frontier())
         return own_loss(group);
-    KEEL_TRY(check_branches(group, sender));
+    KEEL_TRY(check_branches(group, sender, sender_name_));
     sender_ = std::move(sender);
     offset_ = frame.size() - records.size();
     frame_ = std::move(frame);
@@ -172,17 +203,19 @@ std::span<const Bytes> Receiver::peek_keys(std::span<Bytes> keys) const {
     return keys.first(count);
 }
 
-Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limits, Prepare prepare,
-                                      absl::FunctionRef<void(const Record&)> before_merge) {
+Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limits, Prepare prepare) {
     const Group& group = site.group();
-    // It can have been forgotten since the frame arrived.
-    if (!group.find(sender_.site)->is_active()) return check_peer(group, sender_).error();
+    // A site can have been forgotten since the frame arrived.
+    if (const Member* const member = group.find(sender_.site); member == nullptr || !member->is_active()) {
+        KEEL_TRY(check_sender(group, sender_));
+    }
     Bytes rest = Bytes{frame_}.substr(offset_);
     KEEL_TRY(const Record record, Record::take(rest));
     const bool is_new = !group.has(record.stamp);
     if (is_new) {
         if (record.stamp.site == group.self().id) return own_loss(group);
-        KEEL_TRY(check_branches(group, sender_));  // another link can have delivered the other branch meanwhile
+        // Another link can have delivered the other branch meanwhile.
+        KEEL_TRY(check_branches(group, sender_, sender_name_));
         KEEL_TRY(check_skew(group, record.stamp, limits));
         bool is_prepared = true;
         for (ChangeReader reader{record}; const Change* const change = reader.next();) {
@@ -190,8 +223,7 @@ Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limi
             is_prepared = prepare(change->key) && is_prepared;
         }
         if (!is_prepared) return Step::waits;
-        before_merge(record);
-        KEEL_TRY(site.merge(record, data));
+        KEEL_TRY(site.merge(record, data, limits.now_ms));
     }
     offset_ += record.bytes.size();
     return is_new ? Step::merged : Step::duplicate;

@@ -48,9 +48,16 @@ struct JournalMark {
     [[nodiscard]] static JournalMark end_of(const Site& site) { return {site.journal().end(), site.group().vector()}; }
 };
 
+struct Frame {
+    std::string bytes{};
+    ChunkBytes spilled{};  // the records that follow them, still compressed
+
+    [[nodiscard]] std::string compressed() const;
+};
+
 class Sender {
   public:
-    // The bytes of a spilled chunk, or null while they are being read.
+    // The compressed bytes of a spilled chunk, or null while they are being read.
     using Fetch = absl::FunctionRef<ChunkBytes(const Chunk&)>;
 
     explicit Sender(const Greeting& receiver);
@@ -58,10 +65,12 @@ class Sender {
     // The receiver has these records, and cannot lose them. They must be from a frame that continues() its greeting.
     void skip(const VersionVector& known) { known_.raise(known); }
     // Appends the next records, from one chunk at most. Returns false if it waits for `fetch`.
-    bool append_records(std::string& frame, const Journal& journal, const JournalMark& durable, Fetch fetch);
+    bool append_records(Frame& frame, const Journal& journal, const JournalMark& durable, Fetch fetch);
     [[nodiscard]] bool has_more(const JournalMark& durable) const { return position_ < durable.position; }
 
   private:
+    void append_unknown(std::string& out, Bytes records) const;
+
     VersionVector known_;
     std::uint64_t position_ = 0;
 };
@@ -84,9 +93,7 @@ class Receiver {
     [[nodiscard]] bool has_records() const { return offset_ < frame_.size(); }
     // Fills `keys` with the first key of each of the next records, and returns the part that it has filled.
     [[nodiscard]] std::span<const Bytes> peek_keys(std::span<Bytes> keys) const;
-    Result<Step> step(
-        Site& site, Data& data, const Limits& limits, Prepare prepare,
-        absl::FunctionRef<void(const Record&)> before_merge = [](const Record&) {});
+    Result<Step> step(Site& site, Data& data, const Limits& limits, Prepare prepare);
     // From the last valid frame.
     [[nodiscard]] const Greeting& sender() const { return sender_; }
 

@@ -111,14 +111,30 @@ void Site::write_forget(SiteId site, UnixMs now_ms) {
 
 // ---- All records
 
-Status Site::merge(const Record& record, Data& data) {
+Status Site::merge(const Record& record, Data& data, UnixMs now_ms) {
     KEEL_CHECK(!open_.is_set() && !is_joining_);  // invariant 3
     KEEL_TRY(group_.check(record));
+    expire_recreated_keys(record, data, now_ms);
     for (ChangeReader reader{record}; const Change* const change = reader.next();)
         note_conflict(record.stamp, *change, history_.merge(record.stamp, *change, &data));
     log().append(record.bytes);
     append(record);
     return {};
+}
+
+// Another site has created a key after it had expired here. As before a local write, the old key is removed first, or the
+// new TTL would bring its cells back.
+void Site::expire_recreated_keys(const Record& record, Data& data, UnixMs now_ms) {
+    for (ChangeReader reader{record}; const Change* const change = reader.next();) {
+        const bool replaces_key = change->op == Op::put && change->type == CellType::string;
+        if (!change->has_cell() || !change->sets_expiry || replaces_key) continue;
+        const UnixMs expiry_ms = data.expiry_of(change->key);
+        if (expiry_ms == kNoExpiry || expiry_ms > now_ms) continue;
+        if (std::max(time_of(expiry_ms), history_.last_place(change->key).time) >= record.stamp.time) continue;
+        record_expiry(change->key, expiry_ms, now_ms);
+        data.erase(change->key, true);
+    }
+    commit();
 }
 
 // Delivery is causal, so a change that arrives after a later one is concurrent with it. One that overwrites is concurrent

@@ -61,7 +61,7 @@ class Site {
     // ---- Records of other sites
 
     // For a record that the site lacks. Changes nothing if it fails.
-    Status merge(const Record& record, Data& data);
+    Status merge(const Record& record, Data& data, UnixMs now_ms);
 
     // ---- Persistence
 
@@ -80,6 +80,7 @@ class Site {
     const Stamp& open_stamp(UnixMs now_ms);
     void write_record(RecordKind kind, Bytes body);
     void write_forget(SiteId site, UnixMs now_ms);
+    void expire_recreated_keys(const Record& record, Data& data, UnixMs now_ms);
     std::string& log();
     void append(const Record& record);
     void add_to_journal(const Record& record);

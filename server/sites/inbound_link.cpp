@@ -9,26 +9,6 @@
 
 namespace keel::sites {
 
-namespace {
-
-// Another site has created a key after it had expired here. As before a local write, the old key is removed first, or the
-// new TTL would bring its cells back.
-void expire_recreated_keys(const Keyspace& keyspace, Site& site, Data& data, const Record& record) {
-    for (ChangeReader reader{record}; const Change* const change = reader.next();) {
-        const bool replaces_key = change->op == Op::put && change->type == CellType::string;
-        if (!change->has_cell() || !change->sets_expiry || replaces_key) continue;
-        const Entry* const entry = stored_entry(keyspace, change->key);
-        if (entry == nullptr || !entry->due(keyspace.now())) continue;
-        const Time place = std::max(time_of(entry->deadline()), site.history().last_place(change->key).time);
-        if (place >= record.stamp.time) continue;
-        site.record_expiry(change->key, entry->deadline(), keyspace.now());
-        data.erase(change->key, true);
-    }
-    site.commit();
-}
-
-}  // namespace
-
 InboundLink::InboundLink(const Dependencies& deps, SitePeer peer)
     : deps_(deps), peer_(std::move(peer)), servers_(peer_.addresses.size()) {}
 
@@ -86,10 +66,9 @@ void InboundLink::merge_some(Site& site, SharedData& data) {
 
 bool InboundLink::merge_next(Site& site, SharedData& data) {
     if (!receiver_->has_records()) return false;
-    const Result<Receiver::Step> step = receiver_->step(
-        site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms},
-        [&data](Bytes key) { return data.prepare(key); },
-        [&](const Record& record) { expire_recreated_keys(deps_.keyspace, site, data, record); });
+    const Result<Receiver::Step> step =
+        receiver_->step(site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms},
+                        [&data](Bytes key) { return data.prepare(key); });
     if (!step) {
         fail(primary_, LinkState::stopped, step.error().text());
         return false;

@@ -131,7 +131,7 @@ void JournalSpill::finish_batch(Batch batch) {
 }
 
 void JournalSpill::read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>&&)> done) {
-    thread_->submit([chunk = std::move(chunk)] { return chunk->read(); },
+    thread_->submit([chunk = std::move(chunk)] { return chunk->read_compressed(); },
                     [this, done = std::move(done)](Result<std::string>&& records) {
                         if (!records && logged_read_error_ != records.error().text()) {
                             logged_read_error_ = records.error().text();

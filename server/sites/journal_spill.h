@@ -36,7 +36,7 @@ class JournalSpill {
     // SITEFULL if it is behind because writing fails.
     [[nodiscard]] Status check_capacity() const;
 
-    // `done` runs later, on the event loop.
+    // `done` gets the compressed chunk later, on the event loop.
     void read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>&&)> done);
 
     [[nodiscard]] std::uint64_t disk_bytes() const { return files_.disk_bytes(); }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/outbound_link.h"
 
-#include "replication/sites/compression.h"
 #include "server/core/scheduler.h"
 #include "server/session/sessions.h"
 #include "server/sites/peer_connection.h"
@@ -25,7 +24,7 @@ void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Byte
     const std::int64_t now_us = deps_.clock.steady_us();
     Greeting greeting = Greeting::of(site, durable.vector);
     greeting.complaint = complaint;
-    std::string frame = greeting.encode();
+    Frame frame{greeting.encode()};
     const auto fetch = [&](const Chunk& chunk) { return read_ahead_.fetch(spill, site.journal(), chunk); };
     if (!sender_.append_records(frame, site.journal(), durable, fetch)) {
         if (!read_ahead_.error().empty()) return end(kRefusedCode, read_ahead_.error());
@@ -34,7 +33,7 @@ void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Byte
     if (!sender_.has_more(durable)) read_ahead_.clear();
     keepalive_us_ = now_us + kKeepaliveUs;
     Session& client = *session();
-    client.reply.bulk(compress(frame));
+    client.reply.bulk(frame.compressed());
     client.last_used_ms = deps_.keyspace.now();  // for `timeout`
     deps_.clients.wrote_to(client);
 }

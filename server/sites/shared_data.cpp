@@ -106,6 +106,11 @@ const Entry* SharedData::entry_of_type(const CellRef& cell) {
     return nullptr;
 }
 
+UnixMs SharedData::expiry_of(Bytes key) const {
+    const Entry* const entry = stored_entry(deps_.keyspace, key);
+    return entry == nullptr ? kNoExpiry : entry->deadline();
+}
+
 void SharedData::put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) {
     if (cell.type == CellType::string) {
         if (!expiry_ms) return must_run({"SET", cell.key, value, "KEEPTTL"});

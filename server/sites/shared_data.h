@@ -28,6 +28,7 @@ class SharedData final : public Data {
     // Runs and propagates a command in database 0. Its name is in upper case, and ignores rename-command.
     Status run(std::span<const Bytes> arguments);
 
+    [[nodiscard]] UnixMs expiry_of(Bytes key) const override;
     void put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) override;
     void remove(const CellRef& cell) override;
     void add(const CellRef& cell, std::int64_t delta, UnixMs expiry_ms) override;

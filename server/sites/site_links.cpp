@@ -8,10 +8,13 @@
 namespace keel::sites {
 
 void SiteLinks::configure() {
+    constexpr std::int64_t kSilenceMs = 3000;
     const std::vector<SitePeer>& peers = deps_.settings.sites.peers;
+    // A silent site may have sponsored a join that it could not announce.
+    const bool seeks_joins = deps_.keyspace.now() - ms_of(site_.group().frontier()) > kSilenceMs;
     const auto is_wanted = [&](const SitePeer& peer) {
-        return peer.name != site_.group().self().name && site_.group().find_active(peer.name) != nullptr &&
-               std::ranges::count(peers, peer) != 0;
+        return peer.name != site_.group().self().name &&
+               (seeks_joins || site_.group().find_active(peer.name) != nullptr) && std::ranges::count(peers, peer) != 0;
     };
     inbound_.remove_if([&](const InboundLink& link) { return !is_wanted(link.peer()); });
     for (const SitePeer& peer : peers) {
@@ -86,8 +89,13 @@ const InboundLink* SiteLinks::inbound_from(const Member& member) const {
 }
 
 bool SiteLinks::is_catching_up() const {
+    const auto is_linked = [this](const Member& member) {
+        const InboundLink* const link = inbound_from(member);
+        return !member.is_active() || &member == &site_.group().self() ||
+               (link != nullptr && link->state() == LinkState::up);
+    };
     return site_.journal().bytes() > deps_.settings.sites.journal_memory_bytes && !inbound_.empty() &&
-           std::ranges::all_of(inbound_, [](const InboundLink& link) { return link.state() == LinkState::up; });
+           std::ranges::all_of(site_.group().members(), is_linked);
 }
 
 // A site that has not written yet may still be copying.

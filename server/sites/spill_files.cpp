@@ -35,11 +35,6 @@ class SpillFiles::StoredChunk final : public SpilledChunk {
     StoredChunk(const StoredChunk&) = delete;
     StoredChunk& operator=(const StoredChunk&) = delete;
 
-    [[nodiscard]] Result<std::string> read() const override {
-        KEEL_TRY(const std::string frame, read_compressed());
-        return decompress(frame);
-    }
-
     [[nodiscard]] Result<std::string> read_compressed() const override {
         std::string frame(size_, '\0');
         const Result<std::size_t> count = segment_->read(offset_, frame.data(), size_);
@@ -54,7 +49,7 @@ class SpillFiles::StoredChunk final : public SpilledChunk {
     const std::shared_ptr<const TempFile> segment_;
     const std::uint64_t offset_;
     const std::size_t size_;
-    const std::uint64_t checksum_;  // snapshots copy a frame without decompressing it
+    const std::uint64_t checksum_;  // snapshots and links copy a frame without decompressing it
 };
 
 SpillFiles::SpillFiles(Closer closer, std::uint64_t min_segment_bytes)

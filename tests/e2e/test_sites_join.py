@@ -262,3 +262,17 @@ def test_a_forgotten_site_and_a_copy_of_its_directory_join_with_discard(start):
         assert site("SITE", "JOIN", "eu", "DISCARD") == "OK"
         site("INCR", "s:n")
     assert {key: stored.value for key, stored in group.converge().items()} == {b"s:n": b"3"}
+
+
+def test_a_new_site_links_with_the_others_although_its_sponsor_is_lost(start):
+    eu, us = group = form_group(start)
+    ap = group.add()
+    group.partition(us)
+    assert eu("INCR", "s:n") == us("INCR", "s:n") == 1
+    assert ap("SITE", "JOIN", "eu") == "OK" and ap("INCR", "s:n") == 2
+    eu.kill()
+    group.heal()
+    group.wait_links(us, ap)
+    assert us("SITE", "FORGET", "eu") == "OK"
+    assert group.converge(us, ap)[b"s:n"].value == b"3"
+    group.wait_until_stable(us, ap)

@@ -24,6 +24,15 @@ def test_a_server_outside_a_group(c):
     assert b"# Sites" in c("INFO", "all") and b"# Sites" not in c("INFO")
 
 
+def test_a_site_with_peers_is_reported_until_it_is_in_a_group(start):
+    group = SiteGroup(start)
+    eu, _ = group.add(), group.add()
+    enable(eu.server)
+    assert site_problems(eu.server) == {"without_group"}
+    group.form()
+    assert site_problems(eu.server) == set()
+
+
 def test_a_partition_is_reported_by_the_primary_until_it_heals(start):
     config = {**QUICK, "appendonly": "yes", "site-journal-memory": "128kb"}
     eu, us = group = form_group(start, config=config)

@@ -14,6 +14,7 @@ namespace keel::sites {
 namespace {
 
 class DiscardedData final : public Data {
+    [[nodiscard]] UnixMs expiry_of(Bytes key) const override { return key.size() % 2 == 0 ? 1 : kNoExpiry; }
     void put(const CellRef& /*cell*/, Bytes /*value*/, std::optional<UnixMs> /*expiry_ms*/) override {}
     void remove(const CellRef& cell) override { KEEL_CHECK(cell.type != CellType::string); }
     void add(const CellRef& cell, std::int64_t /*delta*/, UnixMs /*expiry_ms*/) override {
@@ -47,7 +48,7 @@ void receive(Site& site, std::string frame) {
 void send(const Site& site, const Greeting& receiver) {
     static_cast<void>(check_peer(site.group(), receiver));
     const JournalMark end = JournalMark::end_of(site);
-    std::string frame = Greeting::of(site, end.vector).encode();
+    Frame frame{Greeting::of(site, end.vector).encode()};
     for (Sender sender{receiver}; sender.has_more(end);)
         sender.append_records(frame, site.journal(), end, [](const Chunk& chunk) { return chunk.bytes; });
 }

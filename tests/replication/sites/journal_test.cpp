@@ -39,6 +39,7 @@ TEST_CASE("site compression: only an intact frame is decompressed") {
     const std::string bytes(GENERATE(0U, 1U, 1U << 20, (3U << 20) + 1), 'x');
     const std::string frame = compress(bytes);
     CHECK_FALSE(decompress(frame + "x"));
+    CHECK(decompress(compress("ab") + compress("") + compress("c")).value_or("") == "abc");
     CHECK_FALSE(decompress(frame.substr(0, frame.size() - 1)));
     CHECK_FALSE(decompress(frame.substr(0, frame.size() - 1) + static_cast<char>(~frame.back())));
     const Result<std::string> result = decompress(frame);

@@ -14,6 +14,10 @@
 namespace keel::sites {
 namespace {
 
+std::string read_records(const SpilledChunk& chunk) {
+    return decompress(chunk.read_compressed().value_or("")).value_or("");
+}
+
 struct SpillFixture {
     static std::string records(std::size_t number) { return "records " + std::to_string(10'000 + number); }
 
@@ -33,7 +37,7 @@ struct SpillFixture {
 
 TEST_CASE_METHOD(SpillFixture, "spill files: the number of segments is logarithmic") {
     add(1024);
-    for (std::size_t i = 0; i < chunks.size(); ++i) REQUIRE(chunks[i]->read().value_or("") == records(i));
+    for (std::size_t i = 0; i < chunks.size(); ++i) REQUIRE(read_records(*chunks[i]) == records(i));
     CHECK(chunks[7]->read_compressed().value_or("") == compress(records(7)));
     chunks.clear();
     CHECK(closed == 11);  // invariants 2 and 3
@@ -54,7 +58,7 @@ TEST_CASE_METHOD(SpillFixture, "spill files: a thread reads a chunk after the en
     add(1);
     files.reset();
     std::string read;
-    std::thread{[&read, chunk = std::move(chunks[0])] { read = chunk->read().value_or(""); }}.join();
+    std::thread{[&read, chunk = std::move(chunks[0])] { read = read_records(*chunk); }}.join();
     CHECK(read == records(0));
     CHECK(closed == 0);
 }
@@ -67,7 +71,7 @@ TEST_CASE_METHOD(SpillFixture, "spill files: a child reads a chunk that its pare
     if (child == 0) {
         char none = 0;
         ::close(dropped[1]);
-        ::_exit(::read(dropped[0], &none, 1) == 0 && chunks[0]->read().value_or("") == records(0) ? 0 : 1);
+        ::_exit(::read(dropped[0], &none, 1) == 0 && read_records(*chunks[0]) == records(0) ? 0 : 1);
     }
     chunks.clear();
     add(1);

@@ -27,6 +27,14 @@ const Ledger::Entry& Ledger::find(const Record& record) const {
     return entries_[by_bytes_.at(std::string{record.bytes})];
 }
 
+Time Ledger::last_place(std::size_t key, const RecordSet& known) const {
+    Time last = 0;
+    for (const Placed& placed : sorted_[key]) {
+        if (known[placed.record]) last = placed.place.time;
+    }
+    return last;
+}
+
 Value Ledger::sorted_run(std::size_t key, const RecordSet& known) const {
     Value value = initial_[key];
     for (const Placed& placed : sorted_[key]) {

@@ -24,6 +24,7 @@ constexpr Control kControls[] = {
     {"durable", Rule::durable, Check::link},                      // 2: records are sent before their fsync
     {"relay", Rule::relay, Check::causality},                     // 3: records of third sites are not sent
     {"restarts", Rule::restarts, Check::causality},               // 3: only the hash chain exposes a restore
+    {"current-report", Rule::current_report, Check::causality},   // 3: a sender trusts a report from before a restore
     {"stable-journal", Rule::stable_journal, Check::link},        // 4: records are dropped at the own frontier
     {"stable-history", Rule::stable_history, Check::sorted_run},  // 4: so are stamps and tombstones
     {"stamp-order", Rule::stamp_order, Check::equality},          // 5: changes apply in the order of arrival
@@ -34,6 +35,8 @@ constexpr Control kControls[] = {
     {"expiry-record", Rule::expiry_record, Check::equality},      // 7: each site expires keys silently
     {"expiry-wait", Rule::expiry_wait, Check::extension},         // 7: expiry does not wait for the frontier
     {"expiry-place", Rule::expiry_place, Check::expiry},          // 7: expiry is a plain DEL
+    {"merge-expiry", Rule::merge_expiry, Check::revival},         // 7: a merge creates a key over an expired one
+    {"own-join", Rule::own_join, Check::link},                    // 8: only known sites may deliver a join
     {"repeated-forget", Rule::repeated_forget, Check::link},      // 8: a forgotten site is removed at once
 };
 

@@ -20,6 +20,13 @@ Value& ModelKeys::value_of_type(const CellRef& cell) {
     return value;
 }
 
+UnixMs ModelKeys::expiry_of(Bytes key) const {
+    // The controls of the clock and of expiry write their own expiry records, or none.
+    const bool is_unknown =
+        run_.without == Rule::merge_expiry || run_.without == Rule::hybrid_clock || run_.without == Rule::expiry_record;
+    return is_unknown ? kNoExpiry : keys_[index_of(key)].expiry_ms;
+}
+
 void ModelKeys::put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) {
     Value& stored = value_of_type(cell);
     if (!expiry_ms && !stored.exists() && run_.uses_sorted_run)

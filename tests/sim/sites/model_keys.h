@@ -35,6 +35,7 @@ class ModelKeys final : public Data {
   public:
     ModelKeys(Run& run, Keys& keys) : run_(run), keys_(keys) {}
 
+    [[nodiscard]] UnixMs expiry_of(Bytes key) const override;
     void put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) override;
     void remove(const CellRef& cell) override;
     void add(const CellRef& cell, std::int64_t delta, UnixMs expiry_ms) override;

@@ -120,6 +120,8 @@ void Node::log_own_records(Bytes part) {
 Status Node::merge_next(Receiver& receiver) {
     constexpr std::int64_t kMaxSkewMs = 500;
     const Keys before = keys_;
+    const RecordSet known_before = known_;
+    const bool knew_sender = group().find(receiver.sender().site) != nullptr;
     const std::uint64_t conflicts = site_->conflicts().total();
     ModelKeys data{run_, keys_};
     const auto prepare = [this](Bytes /*key*/) { return !run_.one_in(30); };
@@ -128,8 +130,8 @@ Status Node::merge_next(Receiver& receiver) {
     if (step != Receiver::Step::merged) return {};
 
     site_->take_log([this](Bytes part) { log_.emplace_back(part); });
-    Bytes bytes = parse_part(log_.back())->content;
-    const Ledger::Entry& entry = ledger_.find(*Record::take(bytes));
+    const Ledger::Entry& entry = ledger_.find(skip_own_records(parse_part(log_.back())->content));
+    if (!knew_sender && group().find(receiver.sender().site) != nullptr) run_.count("joins learned from the joiner");
     run_.trace("site {} merges {}/{} from site {}; stable {}", self().id, entry.stamp.time, entry.stamp.site,
                receiver.sender().site, group().stable());
     if (entry.stamp.site != receiver.sender().site) run_.count("relayed records");
@@ -138,9 +140,34 @@ Status Node::merge_next(Receiver& receiver) {
         for (const Change& change : entry.changes) data.apply(change);
     }
     check_merge(entry, before);
+    if (run_.without == Rule::none || run_.without == Rule::merge_expiry) check_creation(entry, before, known_before);
     for (std::size_t age = 0; run_.without == Rule::none && age < site_->conflicts().total() - conflicts; ++age)
         ledger_.check_conflict(site_->conflicts().at(age), known_);
     return {};
+}
+
+// Adds the expiries that precede a merged record to the ledger, and returns that record.
+Record Node::skip_own_records(Bytes records) {
+    for (;;) {
+        const Record record = *Record::take(records);
+        if (records.empty()) return record;
+        Changes expiries;
+        for (ChangeReader reader{record}; const Change* const change = reader.next();)
+            expiries.push_back({.op = Op::expire, .key = kKeyNames[index_of(change->key)]});
+        run_.count("expiries before a merge", expiries.size());
+        known_.set(ledger_.add(record, std::move(expiries), known_).index);
+    }
+}
+
+void Node::check_creation(const Ledger::Entry& entry, const Keys& before, const RecordSet& known_before) {
+    if (entry.changes.size() != 1 || !entry.changes[0].has_cell() || !entry.changes[0].sets_expiry) return;
+    const std::size_t key = index_of(entry.changes[0].key);
+    if (!before[key].has_expired(std::min(now_ms(), ms_of(entry.stamp.time)) - 1) ||
+        ledger_.last_place(key, known_before) >= entry.stamp.time)
+        return;
+    Keys created;
+    ModelKeys{run_, created}.apply(entry.changes[0]);
+    if (keys_[key] != created[key]) throw Violation{Check::revival, "a new key has cells of the expired one"};
 }
 
 void Node::check_merge(const Ledger::Entry& entry, const Keys& before) {

@@ -23,6 +23,7 @@ enum class Rule : std::uint8_t {
     durable,
     relay,
     restarts,
+    current_report,
     stable_journal,
     stable_history,
     stamp_order,
@@ -33,11 +34,24 @@ enum class Rule : std::uint8_t {
     expiry_record,
     expiry_wait,
     expiry_place,
+    merge_expiry,
     repeated_forget,
+    own_join,
 };
 
 // The invariants in world.h.
-enum class Check : std::uint8_t { sorted_run, causality, extension, expiry, conflict, link, equality, cleanup, load };
+enum class Check : std::uint8_t {
+    sorted_run,
+    causality,
+    extension,
+    expiry,
+    revival,
+    conflict,
+    link,
+    equality,
+    cleanup,
+    load
+};
 
 struct Violation : std::runtime_error {
     Violation(Check failed, const std::string& text) : std::runtime_error(text), check(failed) {}
@@ -63,6 +77,7 @@ inline constexpr auto kEvents = std::to_array<Bytes>({"groups of 2",
                                                       "conflicts",
                                                       "background expiries",
                                                       "expiries before a write",
+                                                      "expiries before a merge",
                                                       "keys back after an extension",
                                                       "relayed records",
                                                       "duplicates",
@@ -76,11 +91,13 @@ inline constexpr auto kEvents = std::to_array<Bytes>({"groups of 2",
                                                       "rewrites",
                                                       "garbage collections",
                                                       "spilled chunks read",
+                                                      "spilled chunks sent whole",
                                                       "writes refused by a full journal",
                                                       "joins",
                                                       "concurrent joins",
                                                       "joins with the same name",
                                                       "interrupted joins",
+                                                      "joins learned from the joiner",
                                                       "removals",
                                                       "concurrent removals",
                                                       "mutual removals",

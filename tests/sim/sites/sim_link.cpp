@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "replication/sites/compression.h"
+
 namespace keel::sites::sim {
 
 namespace {
@@ -33,7 +35,7 @@ void Link::notice_restarts() {
 
 void Link::connect() {
     disconnect();
-    if (to_.group().find_active(from_.self().name) == nullptr) return;
+    if (run_.without == Rule::own_join && to_.group().find_active(from_.self().name) == nullptr) return;
     greeting_ = Greeting::of(to_.site(), to_.group().vector());
     sender_.emplace(greeting_);
     sender_id_ = from_.self().id;
@@ -46,16 +48,19 @@ bool Link::send(const Link& opposite) {
     if (!sender_) connect();
     if (sender_ && !check_peer(from_.group(), greeting_)) sender_.reset();
     if (!sender_) return false;
-    if (opposite.to_generation_ == from_generation_ && opposite.report_.continues(greeting_))
-        sender_->skip(opposite.report_.vector);
+    const bool is_current = run_.without == Rule::current_report ? opposite.report_.site == greeting_.site
+                                                                 : opposite.report_.continues(greeting_);
+    if (opposite.to_generation_ == from_generation_ && is_current) sender_->skip(opposite.report_.vector);
 
     const JournalMark durable = from_.sendable();
-    std::string records;
-    sender_->append_records(records, from_.site().journal(), durable, [this](const Chunk& chunk) -> ChunkBytes {
+    Frame frame;
+    sender_->append_records(frame, from_.site().journal(), durable, [this](const Chunk& chunk) -> ChunkBytes {
         if (run_.one_in(3)) return nullptr;
         run_.count("spilled chunks read");
-        return std::make_shared<std::string>(*chunk.spilled->read());
+        return std::make_shared<std::string>(*chunk.spilled->read_compressed());
     });
+    if (frame.spilled != nullptr) run_.count("spilled chunks sent whole");
+    std::string records = frame.spilled != nullptr ? *decompress(frame.compressed()) : frame.bytes;
     if (run_.without == Rule::relay) records = records_of(sender_id_, records);
     frames_.push_back(Greeting::of(from_.site(), durable.vector).encode() + records);
     return sender_->has_more(durable);

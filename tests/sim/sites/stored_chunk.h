@@ -12,7 +12,6 @@ class StoredChunk final : public SpilledChunk {
   public:
     explicit StoredChunk(std::string records) : records_(std::move(records)) {}
 
-    [[nodiscard]] Result<std::string> read() const override { return records_; }
     [[nodiscard]] Result<std::string> read_compressed() const override { return compress(records_); }
 
   private:

@@ -20,7 +20,8 @@ World::World(Run& run)
       fault_period_(8 << run.below(3)),
       exchange_period_(15 << run.below(4)),
       changes_members_(run.one_in(2)),
-      restores_(run.without == Rule::none ? run.one_in(5) : run.without == Rule::restarts) {
+      restores_(run.without == Rule::none ? run.one_in(5)
+                                          : run.without == Rule::restarts || run.without == Rule::current_report) {
     joins_.resize(run.pick(kSiteCounts));
     while (nodes_.size() < joins_.size()) nodes_.emplace_back(run, ledger_);
     for (Node& from : nodes_) {
@@ -172,6 +173,7 @@ void World::finish() {
     run_.trace("the faults end");
     for (Link& one : links_) one.partition_until(0);
     for (Node& node : nodes_) node.set_skew(max_skew_ms_);
+    check_joins();
     settle();
     while (remove_unreachable()) settle();
     run_.now_ms += 10'000;  // past all TTLs
@@ -189,6 +191,24 @@ void World::finish() {
     const auto size = std::ranges::count_if(active[0]->group().members(), &Member::is_active);
     if (size == 2) run_.count("groups of 2");
     if (size == 8) run_.count("groups of 8");
+}
+
+void World::check_joins() {
+    const std::vector<Node*> active = active_nodes();
+    const auto has_all_sites = [](const Node* node) {
+        return std::ranges::all_of(node->group().members(), &Member::is_active);
+    };
+    if (!run_.restored.empty() || !std::ranges::all_of(active, has_all_sites)) return;
+    for (Node* const from : active) {
+        for (Node* const to : active) {
+            if (to->group().find(from->self().id) != nullptr ||
+                !check_peer(from->group(), {to->group().id(), to->self().id}))
+                continue;
+            link(*from, *to).disconnect();
+            transfer(*from, *to);
+            if (to->group().find(from->self().id) == nullptr) throw Violation{Check::link, "a join needs its sponsor"};
+        }
+    }
 }
 
 void World::settle() {

@@ -7,12 +7,14 @@
 //   1. After each write and each delivery, a site has the result of running its changes in sorted order.
 //   2. A record is merged once, and after all records that its writer had.
 //   3. A key whose TTL was extended in time comes back whole, unless the site that hid it has written to it.
-//   4. Background expiry erases no concurrent write that followed the expiry time.
+//   4. Background expiry erases no concurrent write that followed the expiry time. A key that is created after
+//      its expiry and all its other changes has none of its old cells.
 //   5. The conflict log lists only writes that the winner had not seen.
 //   6. A link stops only because of clock skew, membership or a restore, and then the cause names the restored site.
 //   7. Once idle, sites with working links have the same records and keys, also after a restore.
 //   8. At the end no history, expired key, leaving site or full journal remains.
 //   9. A site can load what it has saved and logged.
+//  10. A new site reaches a site that it knows without its sponsor, unless a site has been forgotten or restored.
 #pragma once
 
 #include "tests/sim/sites/clients.h"
@@ -53,6 +55,7 @@ class World {
 
     void settle();
     bool remove_unreachable();
+    void check_joins();
     void check_equality();
     void check_cleanup(Node& node) const;
 
