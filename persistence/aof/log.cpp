@@ -188,7 +188,10 @@ void Log::write(std::int64_t now_ms) {
     if (!file_) return;  // what comes belongs to the next one: truth 6
     if (!buffer_.empty() && !write_postponed()) {
         const bool due = gone_by(last_seal_ms_, kSecondMs);
+        const bool overlaps = syncs_.any() && overlap_.is_allowed();
+        const auto began = overlaps ? SyncOverlap::Clock::now() : SyncOverlap::Clock::time_point{};
         if (!put_buffer(always() || due)) return;
+        if (overlaps) overlap_.end_write(began);
     }
     sync_if_due();
 }
@@ -200,7 +203,7 @@ bool Log::write_postponed() {
         const std::uint64_t under_way = chain_.offset() - durable_.offset();
         return when_synced_ || !syncs_.has_room_for(buffered_, under_way, file_, now_ms_);
     }
-    if (writes_overlap_sync_ && !gone_by(last_sync_ms_, kSlowSyncMs)) return false;
+    if (overlap_.is_allowed() && !gone_by(last_sync_ms_, SyncLanes::kMostMs)) return false;
     if (postponed_ms_ == 0) postponed_ms_ = now_ms_;
     if (!gone_by(postponed_ms_, kMostPostponedMs)) return true;
     ++delayed_syncs_;
@@ -318,13 +321,12 @@ void Log::start_sync() {
     if (!syncs_.begin(file_, durable_.position(), chain_, now_ms_, sync_failed_, done)) return;
     dirty_ = false;
     sync_requested_ = sync_requested_ && !buffer_.empty();
-    writes_overlap_sync_ = std::exchange(is_request_frequent_, false) && !was_sync_slow_;
+    overlap_.begin_sync(syncs_.are_quick());
     last_sync_ms_ = now_ms_;
 }
 
 void Log::on_synced(const SyncLanes::Done& sync) {
     if (!syncs_.any()) sync_failed_->store(false);
-    was_sync_slow_ = gone_by(last_sync_ms_, kSlowSyncMs);
     const bool current = sync.file == (file_ ? file_ : previous_);
     if (!sync.status) {
         fail(Trouble::sync, sync.status.error());

@@ -52,6 +52,7 @@
 #include "persistence/aof/folder.h"
 #include "persistence/aof/helper.h"
 #include "persistence/aof/sync_lanes.h"
+#include "persistence/aof/sync_overlap.h"
 #include "persistence/durability.h"
 #include "protocol/base/spliced_bytes.h"
 
@@ -64,7 +65,6 @@ class Log final : public Durability {
                                                            // in the processor's cache
     static constexpr std::uint64_t kMostKept = 256 << 20;
     static constexpr std::int64_t kMostPostponedMs = 2000;  // what waits for a sync waits in memory for so long
-    static constexpr std::int64_t kSlowSyncMs = 50;
     static constexpr std::int64_t kFirstRetryMs = 100;
     static constexpr std::int64_t kMostRetryMs = 1000;
 
@@ -109,10 +109,10 @@ class Log final : public Durability {
     // times a second.
     void write(std::int64_t now_ms);
     // What was appended so far is synced soon, under any appendfsync.
-    // `is_frequent`: if writes waited for each such sync, a process crash would usually lose some. They wait only for a slow one.
+    // `is_frequent`: see SyncOverlap.
     void request_sync(bool is_frequent = false) {
         sync_requested_ = true;
-        is_request_frequent_ = is_request_frequent_ || is_frequent;
+        if (is_frequent) overlap_.request();
     }
     // A child is at work (no-appendfsync-on-rewrite).
     void set_child_active(bool active) { child_active_ = active; }
@@ -257,9 +257,7 @@ class Log final : public Durability {
     std::int64_t now_ms_ = 0;
     bool child_active_ = false;
     bool sync_requested_ = false;
-    bool is_request_frequent_ = false;
-    bool writes_overlap_sync_ = false;  // the running one, until it is slow
-    bool was_sync_slow_ = false;        // the last one that ended
+    SyncOverlap overlap_;
     bool dirty_ = false;  // something was written since the last sync began
     bool is_foreign_file_ = false;
     SyncLanes syncs_{helper_};

@@ -60,6 +60,16 @@ Status check_skew(const Group& group, const Stamp& stamp, const Receiver::Limits
                              author->name, group.self().name, limits.max_skew_ms)};
 }
 
+Status check_author(const Group& group, const Stamp& stamp, Bytes sender_name) {
+    const Member* const author = group.find(stamp.site);
+    if (author == nullptr || author->state != Member::State::removed) return {};
+    return Error{
+        fmt::format("site '{0}' has writes of the removed site '{1}', "
+                    "as after a restore or a join during the removal. Remove '{0}' with SITE FORGET, then run SITE "
+                    "JOIN with DISCARD there",
+                    sender_name, author->name)};
+}
+
 bool is_shared(const Group& group, Bytes key) {
     return std::ranges::any_of(group.prefixes(), [key](const std::string& prefix) { return key.starts_with(prefix); });
 }
@@ -216,6 +226,7 @@ Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limi
         if (record.stamp.site == group.self().id) return own_loss(group);
         // Another link can have delivered the other branch meanwhile.
         KEEL_TRY(check_branches(group, sender_, sender_name_));
+        KEEL_TRY(check_author(group, record.stamp, sender_name_));
         KEEL_TRY(check_skew(group, record.stamp, limits));
         bool is_prepared = true;
         for (ChangeReader reader{record}; const Change* const change = reader.next();) {

@@ -123,14 +123,19 @@ Status Site::merge(const Record& record, Data& data, UnixMs now_ms) {
 }
 
 // Another site has created a key after it had expired here. As before a local write, the old key is removed first, or the
-// new TTL would bring its cells back.
+// new TTL would bring its cells back. They stay if a third site may have extended the TTL in time.
 void Site::expire_recreated_keys(const Record& record, Data& data, UnixMs now_ms) {
     for (ChangeReader reader{record}; const Change* const change = reader.next();) {
         const bool replaces_key = change->op == Op::put && change->type == CellType::string;
         if (!change->has_cell() || !change->sets_expiry || replaces_key) continue;
         const UnixMs expiry_ms = data.expiry_of(change->key);
         if (expiry_ms == kNoExpiry || expiry_ms > now_ms) continue;
-        if (std::max(time_of(expiry_ms), history_.last_place(change->key).time) >= record.stamp.time) continue;
+        const Time place = std::max(time_of(expiry_ms), history_.last_place(change->key).time);
+        const auto may_have_extended = [&](const Member& one) {
+            return one.last < place && one.state != Member::State::removed && one.id != record.stamp.site &&
+                   &one != &group_.self();
+        };
+        if (place >= record.stamp.time || std::ranges::any_of(group_.members(), may_have_extended)) continue;
         record_expiry(change->key, expiry_ms, now_ms);
         data.erase(change->key, true);
     }

@@ -122,9 +122,7 @@ void ClientLimits::set_large_argument_bytes(Connection& connection, std::size_t 
 
 const OutputLimit& ClientLimits::output_limit(const Session& session) const {
     static constexpr OutputLimit kNoLimit;
-    // A stream to another site paces itself, but one frame can have any size.
-    const Bytes command = session.last_command != nullptr ? session.last_command->name() : Bytes{};
-    if (command == "sitelink|follow" || command == "sitelink|copy") return kNoLimit;
+    if (session.paces_output) return kNoLimit;
     switch (session.client_class) {
         case ClientClass::replica: return kNoLimit;  // replicas share one limit (replication/replicas.h)
         case ClientClass::pubsub: return deps_.settings.clients.pubsub_output;

@@ -160,7 +160,7 @@ Status sitelink_admit(SiteService& service, Context& cx) {
 Status sitelink_copy(SiteService& service, Context& cx) {
     KEEL_TRY(const SiteId id, parse_last_site_id(cx.args));
     KEEL_TRY(with_code(kUnavailableCode, service.working_links()));
-    session_of(cx).no_evict = true;
+    session_of(cx).no_evict = session_of(cx).paces_output = true;
     return service.tasks().start(cx, TaskKind::for_site, std::make_unique<CopySender>(service, id));
 }
 

@@ -327,3 +327,54 @@ def test_the_journal_moves_to_disk_before_it_fills_maxmemory(start):
         eu.run(("SET s:k %s;" % ("x" * 50_000)) * 20)
         wait_for(lambda: eu.info()["journal_memory_bytes"] < 6 << 20)
     assert eu.info()["journal_bytes"] > 24 << 20
+
+
+def test_a_refused_link_command_does_not_lift_the_output_limit(start):
+    server = start({"client-output-buffer-limit": "pubsub 1mb 0 0", "user": "app on >secret &* -@all +subscribe"})
+    with server.client() as publisher, server.client() as subscriber:
+        assert subscriber("AUTH", "app", "secret") == "OK"
+        subscriber("SUBSCRIBE", "news")
+        assert subscriber("SITELINK", "FOLLOW", "x").code == "NOPERM"
+        assert any(publisher("PUBLISH", "news", "x" * 500_000) == 0 for _ in range(200))
+
+
+def test_a_returning_site_does_not_expire_what_a_third_site_has_extended(start):
+    eu, us, ap = group = form_group(start, 3)
+    group.partition(us)
+    eu.run("HSET s:cart tea 1; EXPIRE s:cart 4")
+    group.converge(eu, ap)
+    group.partition()
+    assert eu("EXPIRE", "s:cart", 3600) == 1
+    wait_for(lambda: ap("EXISTS", "s:cart") == 0)
+    next_millisecond()
+    us.run("HSET s:cart milk 1")
+    ap.proxies[us][0].reconnect()
+    wait_for(lambda: ap("HEXISTS", "s:cart", "milk") == 1)
+    group.heal()
+    assert group.converge()[b"s:cart"].value == {b"tea": b"1", b"milk": b"1"}
+
+
+def test_a_removal_from_an_expired_key_spares_what_another_site_has_created_since(start):
+    eu, us = group = form_group(start)
+    with group.partitioned():
+        eu.run("SADD s:cart old; PEXPIRE s:cart 20")
+        wait_for(lambda: eu("EXISTS", "s:cart") == 0)
+        next_millisecond()
+        us.run("SADD s:cart milk")
+        next_millisecond()
+        assert eu.run("SREM s:cart old; SADD s:cart tea") == [0, 1]
+    assert group.converge()[b"s:cart"].value == {b"milk", b"tea"}
+
+
+def test_a_site_whose_sponsor_was_removed_before_its_join_arrived_is_refused(start):
+    eu, us, ap = group = form_group(start, 3)
+    sa = group.add()
+    group.partition(eu, sa)
+    assert sa("SITE", "JOIN", "eu") == us("SITE", "FORGET", "eu") == "OK"
+    us.run("SET s:old 1")
+    group.wait_until_stable(us)
+    sa.run("SET s:new 1")
+    ap.kill()  # while a member is silent, a site looks for joins
+    group.heal()
+    wait_for(lambda: "site 'sa' has writes of the removed site 'eu'" in us.server.log())
+    assert us("KEYS", "s:*") == [b"s:old"]

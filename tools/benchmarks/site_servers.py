@@ -2,6 +2,7 @@
 """The servers and loads of sites_speed.py. All keys of the loads are shared."""
 import itertools
 import subprocess
+import time
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Callable, ContextManager, Optional
@@ -77,12 +78,20 @@ class SitePair:
         self._set_peers("")
         self._wait_for_both("the links to close", lambda server: "no site-peer" in call(server.port, "INFO", "sites"))
 
-    def wait_for_writes(self) -> None:
-        """Until each site shows the earlier writes of the other one, which arrive in order."""
+    def wait_for_writes(self) -> list[float]:
+        """Until each site shows the earlier writes of the other one, which arrive in order. Returns the times of that."""
+        times: dict[AofServer, float] = {}
+
+        def has_marker(server: AofServer) -> bool:
+            if call(server.port, "GET", "key:marker") == str(self._markers):
+                times.setdefault(server, time.monotonic())
+            return server in times
+
         for server in self.servers:
             call(server.port, "INCR", "key:marker", timeout=TIMEOUT_S)
             self._markers += 1
-        self._wait_for_both("the other site's writes", lambda server: call(server.port, "GET", "key:marker") == str(self._markers))
+        self._wait_for_both("the other site's writes", has_marker)
+        return [times[server] for server in self.servers]
 
     def wait_for_empty_history(self) -> None:
         self._wait_for_both("an empty history", lambda server: server.number("sites", "site_journal_keys") == 0)

@@ -35,7 +35,7 @@ CPU_ROWS: dict[str, Request] = {"set": SET, "incr": ("INCR", "key:" + RANDOM), "
 CPU_REQUESTS = {1: 40_000, 16: 150_000}  # by the length of the pipeline
 CATCH_UP_ROWS: dict[str, Request] = {"keys": SET, "counter": ("INCR", "key:counter"), "hash": ("HSET", "key:hash", RANDOM, VALUE)}
 DISTINCT = 2_000_000_000  # of a million random numbers below it, 99.97 % differ
-CATCH_UP_HEADER = ["equal, s", "history empty, s", "clients' p99, ms", "p99.9, ms", "maximum, ms"]
+CATCH_UP_HEADER = ["first site complete, s", "equal, s", "history empty, s", "clients' p99, ms", "p99.9, ms", "maximum, ms"]
 
 
 def scaled(options: argparse.Namespace, count: int) -> int:
@@ -105,12 +105,11 @@ def catch_up(options: argparse.Namespace, pair: SitePair) -> list[str]:
     with pair.eu.client_load(options.generator, options.rate) as load:
         began = time.monotonic()
         pair.connect()
-        pair.wait_for_writes()
-        equal_s = time.monotonic() - began
+        first_s, equal_s = (moment - began for moment in pair.wait_for_writes())
     pair.wait_for_empty_history()
     empty_s = time.monotonic() - began
     pair.check_digests()
-    return ["%.1f" % value for value in (equal_s, empty_s, *(load[name] / 1000 for name in ("p99", "p99.9_all", "max_all")))]
+    return ["%.1f" % value for value in (first_s, equal_s, empty_s, *(load[name] / 1000 for name in ("p99", "p99.9_all", "max_all")))]
 
 
 def measure_catch_up(options: argparse.Namespace) -> None:

@@ -292,27 +292,18 @@ TEST_CASE_METHOD(OnEverysec, "log: under everysec a write waits two seconds for 
     CHECK(life.log.buffer_bytes() == 0);
 }
 
-TEST_CASE_METHOD(OnEverysec, "log: a write waits for a frequent sync only while the disk is slow") {
-    const auto begin_sync = [this] {
-        life.helper.run_all();
-        life.set("a", "1");
-        life.log.request_sync(/*is_frequent=*/true);
-        life.turn(1);
-        REQUIRE(life.log.sync_pending());
-    };
-    const auto write_waits = [this](std::int64_t after_ms) {
-        life.set("b", "2");
-        life.turn(after_ms);
-        return life.log.buffer_bytes() > 0;
-    };
-    begin_sync();
-    CHECK_FALSE(write_waits(1));
-    CHECK(write_waits(Log::kSlowSyncMs));
-    begin_sync();
-    CHECK(write_waits(1));
-    begin_sync();
+TEST_CASE_METHOD(OnEverysec, "log: a write waits for a frequent sync only once that is slow") {
+    life.set("a", "1");
+    life.log.request_sync(/*is_frequent=*/true);
+    life.turn(1);
+    REQUIRE(life.log.sync_pending());
     const std::uint64_t covered = life.log.written_offset();
-    CHECK_FALSE(write_waits(1));
+    life.set("b", "2");
+    life.turn(1);
+    CHECK(life.log.buffer_bytes() == 0);
+    life.set("c", "3");
+    life.turn(aof::SyncLanes::kMostMs);
+    CHECK(life.log.buffer_bytes() > 0);
     life.helper.run_all();
     CHECK(life.log.durable_offset() == covered);
 }

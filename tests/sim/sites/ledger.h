@@ -16,7 +16,7 @@ namespace keel::sites::sim {
 // By index in the ledger.
 using RecordSet = std::bitset<4096>;
 
-// Its texts are constants. The `expiry_ms` of an expire is set if the background task wrote it.
+// Its texts are constants. The `expiry_ms` of an expire is set unless a local write caused it.
 using Changes = std::vector<Change>;
 
 class Ledger {

@@ -130,7 +130,7 @@ Status Node::merge_next(Receiver& receiver) {
     if (step != Receiver::Step::merged) return {};
 
     site_->take_log([this](Bytes part) { log_.emplace_back(part); });
-    const Ledger::Entry& entry = ledger_.find(skip_own_records(parse_part(log_.back())->content));
+    const Ledger::Entry& entry = ledger_.find(skip_own_records(parse_part(log_.back())->content, before));
     if (!knew_sender && group().find(receiver.sender().site) != nullptr) run_.count("joins learned from the joiner");
     run_.trace("site {} merges {}/{} from site {}; stable {}", self().id, entry.stamp.time, entry.stamp.site,
                receiver.sender().site, group().stable());
@@ -147,13 +147,15 @@ Status Node::merge_next(Receiver& receiver) {
 }
 
 // Adds the expiries that precede a merged record to the ledger, and returns that record.
-Record Node::skip_own_records(Bytes records) {
+Record Node::skip_own_records(Bytes records, const Keys& before) {
     for (;;) {
         const Record record = *Record::take(records);
         if (records.empty()) return record;
         Changes expiries;
         for (ChangeReader reader{record}; const Change* const change = reader.next();)
-            expiries.push_back({.op = Op::expire, .key = kKeyNames[index_of(change->key)]});
+            expiries.push_back({.op = Op::expire,
+                                .key = kKeyNames[index_of(change->key)],
+                                .expiry_ms = before[index_of(change->key)].expiry_ms});
         run_.count("expiries before a merge", expiries.size());
         known_.set(ledger_.add(record, std::move(expiries), known_).index);
     }
@@ -165,6 +167,8 @@ void Node::check_creation(const Ledger::Entry& entry, const Keys& before, const 
     if (!before[key].has_expired(std::min(now_ms(), ms_of(entry.stamp.time)) - 1) ||
         ledger_.last_place(key, known_before) >= entry.stamp.time)
         return;
+    const auto lags = [&](const Member& one) { return &one != &self() && one.last < entry.stamp.time; };
+    if (std::ranges::any_of(group().members(), lags)) return;
     Keys created;
     ModelKeys{run_, created}.apply(entry.changes[0]);
     if (keys_[key] != created[key]) throw Violation{Check::revival, "a new key has cells of the expired one"};

@@ -67,7 +67,7 @@ class Node {
     void log_own_records(Bytes part);
     void commit_with_wall_clock();
     void expire(Bytes key, bool is_background);
-    Record skip_own_records(Bytes records);
+    Record skip_own_records(Bytes records, const Keys& before);
     void check_creation(const Ledger::Entry& entry, const Keys& before, const RecordSet& known_before);
     void check_merge(const Ledger::Entry& entry, const Keys& before);
 
