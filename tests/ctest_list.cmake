@@ -288,9 +288,9 @@ if(long)
   set(site_seeds 10000)
 endif()
 add_cpu_test(sim.sites $<TARGET_FILE:keel_sites_sim> --seeds ${site_seeds})
-# A restored site relays records of a site that the receiver has removed.
-add_cpu_test(sim.sites.removed_author $<TARGET_FILE:keel_sites_sim> --from 1784 --seeds 1)
-list(APPEND sim_tests sim.sites sim.sites.removed_author)
+# A restored site with a slow clock sponsors a join.
+add_cpu_test(sim.sites.unknown_author $<TARGET_FILE:keel_sites_sim> --from 1784 --seeds 1)
+list(APPEND sim_tests sim.sites sim.sites.unknown_author)
 foreach(rule hybrid-clock durable relay restarts stable-journal stable-history stamp-order late-clear wrapping lasting-ttl
              creation-ttl expiry-record expiry-wait expiry-place current-report merge-expiry own-join repeated-forget)
   add_cpu_test(sim.sites.without.${rule} $<TARGET_FILE:keel_sites_sim> --seeds 5000 --without ${rule})

@@ -60,14 +60,15 @@ Status check_skew(const Group& group, const Stamp& stamp, const Receiver::Limits
                              author->name, group.self().name, limits.max_skew_ms)};
 }
 
+// The join of an unknown author was taken for a duplicate, because a restored site with a slow clock wrote it.
 Status check_author(const Group& group, const Stamp& stamp, Bytes sender_name) {
     const Member* const author = group.find(stamp.site);
-    if (author == nullptr || author->state != Member::State::removed) return {};
+    if (author != nullptr && author->state != Member::State::removed) return {};
     return Error{
-        fmt::format("site '{0}' has writes of the removed site '{1}', "
-                    "as after a restore or a join during the removal. Remove '{0}' with SITE FORGET, then run SITE "
-                    "JOIN with DISCARD there",
-                    sender_name, author->name)};
+        fmt::format("site '{0}' has writes from outside the group, "
+                    "as after a restore or a join during a removal. Remove '{0}' with SITE FORGET, then run SITE JOIN "
+                    "with DISCARD there",
+                    sender_name)};
 }
 
 bool is_shared(const Group& group, Bytes key) {

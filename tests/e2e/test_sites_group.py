@@ -376,5 +376,5 @@ def test_a_site_whose_sponsor_was_removed_before_its_join_arrived_is_refused(sta
     sa.run("SET s:new 1")
     ap.kill()  # while a member is silent, a site looks for joins
     group.heal()
-    wait_for(lambda: "site 'sa' has writes of the removed site 'eu'" in us.server.log())
+    wait_for(lambda: "site 'sa' has writes from outside the group" in us.server.log())
     assert us("KEYS", "s:*") == [b"s:old"]
