@@ -268,7 +268,10 @@ Status answer(Context& cx, Dialect dialect) {
     const ValueRef list = elements.empty() ? ValueRef{} : type_ops(Type::list).make(elements, cx.settings.encodings);
     store(cx, Key{*request.destination}, list, elements.size());
     // In Redis and Valkey, the order of elements with equal text weights is unspecified.
-    if (request.alpha && request.by && !request.unordered && !elements.empty() && cx.effects.heard())
+    const bool has_unspecified_order = request.alpha && request.by && !request.unordered;
+    // A replay would find the expired shared keys that a pattern has missed.
+    const bool may_miss_keys = cx.keyspace.shared.any() && (request.by || !request.gets.empty());
+    if ((has_unspecified_order || may_miss_keys) && !elements.empty() && cx.effects.heard())
         replicate_sorted(cx, *request.destination, elements);
     return {};
 }

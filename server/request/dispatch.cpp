@@ -136,7 +136,7 @@ namespace {
     const auto with_stores = [&] {
         return server_.stores ? server_.stores->guard().run(session, call, is_admitted, handler) : handler();
     };
-    return server_.shares_keys ? server_.sites->recorder().run(session, call, with_stores) : with_stores();
+    return server_.shares_keys ? server_.sites->recorder().run(cx, session, call, with_stores) : with_stores();
 }
 
 // Every request passes these one after the other: as one function they save their registers once.

@@ -2,6 +2,7 @@
 #include "server/sites/write_recorder.h"
 
 #include "datatypes/cold/store.h"
+#include "datatypes/command/value_replication.h"
 #include "datatypes/set/set.h"
 #include "datatypes/zset/zset.h"
 #include "protocol/base/number.h"
@@ -49,12 +50,14 @@ Result<std::vector<std::string>> unnamed_members(const Keyspace& keyspace, const
 
 }  // namespace
 
-Status WriteRecorder::run(const Session& session, const Call& call, absl::FunctionRef<Status()> handler) {
+Status WriteRecorder::run(Context& cx, const Session& session, const Call& call, absl::FunctionRef<Status()> handler) {
     const bool is_request = client_ == nullptr;
     if (is_request) client_ = &session;
     if (call.command->is(Flag::admin) && client_ == &session) commit();  // invariant 1
     const MergeRule& rule = rules_.of(*call.command);
-    Status status = rule.merge > Merge::nothing && session.db_index == 0 ? run_write(rule, call, handler) : handler();
+    Status status = session.db_index != 0         ? handler()
+                    : rule.merge > Merge::nothing ? run_write(rule, call, handler)
+                                                  : run_other(cx, call, handler);
     if (is_request) {
         client_ = nullptr;
         commit();
@@ -98,6 +101,24 @@ Status WriteRecorder::run_write(const MergeRule& rule, const Call& call, absl::F
                       deps_.effects.dirty() != dirty};
     for (const std::string& member : removed) record_removal(write, member);
     record_write(write);
+    return {};
+}
+
+// Invariant 4. SORT does the same for the keys of its patterns, which the request does not name.
+Status WriteRecorder::run_other(Context& cx, const Call& call, absl::FunctionRef<Status()> handler) {
+    if (!call.command->is(Flag::write)) return handler();
+    static_cast<void>(call.command->find_keys(call.words, keys_));  // the handler reports a syntax error
+    const auto is_missed = [&](const KeyPosition& position) { return is_expired(call.words[position.index]); };
+    if (std::ranges::none_of(keys_.all(), is_missed)) return handler();
+    KEEL_TRY(handler());
+    for (const keel::Change& change : deps_.effects.changes()) {
+        if (!change.touches) continue;
+        Database& db = deps_.keyspace.db(change.db);
+        if (const Entry* const entry = db.peek(Key{change.key}))
+            replicate_value(cx, db, *entry);  // a string, list, set or sorted set, which can always be encoded
+        else
+            deps_.effects.replicate_as(change.db, {"DEL", change.key});
+    }
     return {};
 }
 

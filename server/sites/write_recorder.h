@@ -8,6 +8,7 @@
 //   2. An expired shared key is removed before a command that can create it. Any other command misses it and records
 //      nothing, because another site may have extended its TTL.
 //   3. An unconditional write is recorded even if it changes nothing here, since it can win over one that has yet to arrive.
+//   4. A write to local keys that misses an expired shared key is propagated as its result, because a replay finds that key.
 #pragma once
 
 #include <string>
@@ -25,7 +26,7 @@ class WriteRecorder {
     WriteRecorder(const Dependencies& deps, LocalSite& site, const MergeRules& rules)
         : deps_(deps), site_(site), rules_(rules) {}
 
-    Status run(const Session& session, const Call& call, absl::FunctionRef<Status()> handler);
+    Status run(Context& cx, const Session& session, const Call& call, absl::FunctionRef<Status()> handler);
 
   private:
     // A command on one key.
@@ -38,6 +39,7 @@ class WriteRecorder {
     };
 
     Status run_write(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler);
+    Status run_other(Context& cx, const Call& call, absl::FunctionRef<Status()> handler);
     Status run_on_whole_keys(const MergeRule& rule, const Call& call, absl::FunctionRef<Status()> handler);
     [[nodiscard]] bool is_expired(Bytes key) const;
     const Entry* remove_if_expired(Bytes key);

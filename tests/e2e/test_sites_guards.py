@@ -201,3 +201,33 @@ def test_the_write_category_does_not_allow_changes_of_the_group(eu):
     eu.run("ACL SETUSER writer on nopass ~* +@read +@write")
     for arguments in ["CREATE", "s:"], ["JOIN", "us"], ["FORGET", "us"], ["LEAVE"]:
         assert b"no permissions" in eu("ACL", "DRYRUN", "writer", "SITE", *arguments)
+
+
+STORES_FROM_SHARED_KEYS = [
+    "SUNIONSTORE @ s:set set", "SUNIONSTORE @ s:text set", "SINTERSTORE @ s:set set", "SDIFFSTORE @ set s:set",
+    "ZUNIONSTORE @ 2 s:zset set", "ZINTERSTORE @ 2 s:zset zset", "ZDIFFSTORE @ 2 zset s:zset", "ZRANGESTORE @ s:zset 0 -1",
+    "ZRANGESTORE @ s:text 0 -1", "GEOSEARCHSTORE @ s:zset FROMLONLAT 0 0 BYRADIUS 40000 km", "BITOP OR @ s:text text",
+    "GEORADIUS s:zset 0 0 40000 km STORE @", "PFMERGE @:new s:text", "SORT s:set ALPHA STORE @", "COPY s:text @ REPLACE",
+    "SORT list BY nosort GET s:* STORE @", "SORT list BY s:hash:*->weight STORE @",
+]
+
+
+@pytest.mark.parametrize("wrapper", ["%s", "MULTI; %s; EXEC", "EVAL return(redis.call(unpack(ARGV))) 0 %s"])
+def test_a_result_from_expired_shared_keys_replays_the_same(start, wrapper):
+    site = start_site(start, "eu", QUICK)
+    replica = replica_of(start, site.server)
+    together(site.server, replica)
+    site.run("SITE CREATE s:; DEBUG SET-ACTIVE-EXPIRE 0; SADD set a b; ZADD zset 1 a 2 b; SET text a; RPUSH list text other")
+    site.run("SADD s:set a c; ZADD s:zset 1 a 3 c; SET s:text secret; HSET s:hash:other weight 5; RPUSH list zero")
+    site.run(";".join("PEXPIRE s:%s 1" % name for name in ("set", "zset", "text", "hash:other")))
+    wait_for(lambda: site("KEYS", "s:*") == [])
+    for number, command in enumerate(STORES_FROM_SHARED_KEYS):
+        site.run(f"SET result:{number} old;" + wrapper % command.replace("@", f"result:{number}"))
+    expected = contents(site.c, ["result:"])
+    assert expected[b"result:0"].value == {b"a", b"b"}
+    together(site.server, replica)
+    with replica.client() as c:
+        assert contents(c, ["result:"]) == expected
+    assert site.server.info("stats")["sync_full"] == "1"
+    assert site("DEBUG", "LOADAOF") == "OK"
+    assert contents(site.c, ["result:"]) == expected
