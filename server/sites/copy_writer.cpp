@@ -37,40 +37,54 @@ class SharedKeyStream final : public rdb::SnapshotStream {
     const SharedKeys& shared_;
 };
 
-class CopyFramer final : public rdb::CommandSink {
+Status cut_into_frames(Bytes commands, absl::FunctionRef<Status(std::string frame)> take) {
+    constexpr std::size_t kMaxFrameBytes = std::size_t{160} << 10;
+    for (std::size_t at = 0; at < commands.size(); at += kMaxFrameBytes) {
+        KEEL_TRY(take(compress(commands.substr(at, kMaxFrameBytes))));
+    }
+    return {};
+}
+
+class SpoolingSink final : public rdb::CommandSink {
   public:
-    CopyFramer(rdb::SnapshotStream& snapshot, SnapshotChunkQueue& frames) : snapshot_(snapshot), frames_(frames) {}
+    SpoolingSink(rdb::SnapshotStream& snapshot, CopySpool& spool) : snapshot_(snapshot), spool_(spool) {}
 
     Status write(std::string commands) override {
-        constexpr std::size_t kMaxFrameBytes = std::size_t{160} << 10;
-        for (std::size_t at = 0; at < commands.size(); at += kMaxFrameBytes) {
-            KEEL_TRY(frames_.push(compress(Bytes{commands}.substr(at, kMaxFrameBytes))));
-            KEEL_TRY(snapshot_.note_progress());
-        }
-        return {};
+        return cut_into_frames(commands, [this](const std::string& frame) -> Status {
+            KEEL_TRY(spool_.push(frame));
+            return snapshot_.note_progress();
+        });
     }
     void expect_argument(std::size_t /*bytes*/) override {}
 
-    Status write_part(Bytes part) {
-        std::string command;
-        append_request(command, {kPartCommand, part});
-        return write(std::move(command));
-    }
-
   private:
     rdb::SnapshotStream& snapshot_;
-    SnapshotChunkQueue& frames_;
+    CopySpool& spool_;
 };
+
+Status write_copy_part(Bytes part, SnapshotChunkQueue& frames) {
+    std::string command;
+    append_request(command, {kPartCommand, part});
+    return cut_into_frames(command, [&frames](std::string frame) { return frames.push(std::move(frame)); });
+}
 
 }  // namespace
 
-Status write_copy(const SiteState::Saved& state, const SharedKeys& shared, rdb::SnapshotStream& snapshot,
-                  SnapshotChunkQueue& frames) {
-    CopyFramer framer{snapshot, frames};
-    KEEL_TRY(state([&framer](Bytes part) { return framer.write_part(part); }));
-    SharedKeyStream keys{snapshot, shared};
-    KEEL_TRY(rdb::write_commands(keys, framer));
-    return framer.write_part(make_part(PartKind::joined));
+Status spool_shared_keys(const SharedKeys& shared, rdb::SnapshotStream& snapshot, CopySpool& keys) {
+    SpoolingSink sink{snapshot, keys};
+    SharedKeyStream stream{snapshot, shared};
+    KEEL_TRY(rdb::write_commands(stream, sink));
+    keys.finish();
+    return {};
+}
+
+Status write_copy(const SiteState::Saved& state, CopySpool& keys, SnapshotChunkQueue& frames) {
+    KEEL_TRY(state([&frames](Bytes part) { return write_copy_part(part, frames); }));
+    for (;;) {
+        KEEL_TRY(std::string frame, keys.pop());
+        if (frame.empty()) return write_copy_part(make_part(PartKind::joined), frames);
+        KEEL_TRY(frames.push(std::move(frame)));
+    }
 }
 
 }  // namespace keel::sites

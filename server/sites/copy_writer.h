@@ -8,14 +8,16 @@
 #pragma once
 
 #include "persistence/rdb/snapshot_stream.h"
+#include "server/sites/copy_spool.h"
 #include "server/storage/chunk_queue.h"
 
 namespace keel::sites {
 
 inline constexpr Bytes kPartCommand = "PART";
 
-// On the thread of the snapshot. `state` and `snapshot` are of the same moment.
-Status write_copy(const SiteState::Saved& state, const SharedKeys& shared, rdb::SnapshotStream& snapshot,
-                  SnapshotChunkQueue& frames);
+// On the thread of the snapshot.
+Status spool_shared_keys(const SharedKeys& shared, rdb::SnapshotStream& snapshot, CopySpool& keys);
+// On another thread, at the pace of the joiner. `state` is of the moment of the snapshot.
+Status write_copy(const SiteState::Saved& state, CopySpool& keys, SnapshotChunkQueue& frames);
 
 }  // namespace keel::sites

@@ -119,7 +119,7 @@ SiteId Joiner::choose_id(const Group& group) const {
     const Member* const known = group.find_active(name_);
     const bool is_own = known != nullptr && (known->id == service_.unanswered_join_id ||
                                              (is_joining() && known->id == site_->group().self().id));
-    return is_own ? known->id : random_site_id(deps_.random);
+    return is_own ? known->id : sponsored_id(random_site_id(deps_.random), group.self().id);
 }
 
 // One step. Returns false if it finds a key that must not be deleted.

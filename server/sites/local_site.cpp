@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "conf/settings/memory.h"
 #include "conf/settings/sites.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/random.h"
@@ -121,6 +122,18 @@ bool LocalSite::may_write() const {
            deps_.append_log.refusal() == nullptr && !deps_.replicator.node().voters().lacks_majority();
 }
 
+std::optional<std::uint64_t> LocalSite::max_history_bytes() const {
+    constexpr std::uint64_t kMinBytes = std::uint64_t{1} << 20;
+    const std::uint64_t max_bytes = deps_.settings.memory.max_bytes;
+    return max_bytes == 0 ? std::nullopt : std::optional{std::max(max_bytes / 2, kMinBytes)};
+}
+
 SiteId random_site_id(Random& random) { return static_cast<SiteId>(1 + random.below(kAnySite - 1)); }
+
+SiteId sponsored_id(SiteId id, SiteId sponsor) {
+    constexpr SiteId kIdsPerMark = SiteId{1} << 20;
+    constexpr SiteId kMarks = kAnySite / kIdsPerMark - 1;  // without those of 0 and kAnySite
+    return (1 + sponsor % kMarks) * kIdsPerMark + id % kIdsPerMark;
+}
 
 }  // namespace keel::sites

@@ -43,6 +43,8 @@ class LocalSite final : public SiteState {
     [[nodiscard]] Status check_links() const;
     // Whether the server may now write on its own.
     [[nodiscard]] bool may_write() const;
+    // Above it, clients cannot write to shared keys. Even a DEL adds to the history, so `maxmemory` alone is no bound.
+    [[nodiscard]] std::optional<std::uint64_t> max_history_bytes() const;
 
   private:
     Status take(Bytes part);
@@ -59,5 +61,7 @@ class LocalSite final : public SiteState {
 };
 
 [[nodiscard]] SiteId random_site_id(Random& random);
+// Replaces the high bits of `id` by a mark of the sponsor. Two sites that admitted the same id could not link again.
+[[nodiscard]] SiteId sponsored_id(SiteId id, SiteId sponsor);
 
 }  // namespace keel::sites

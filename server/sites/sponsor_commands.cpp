@@ -4,15 +4,21 @@
 //
 //     COPY: wait for other snapshots ─> the moment ─> wait until it is durable ─> frame, frame, ... ─> OK
 //
+//     the snapshot's thread ─> CopySpool ─> the thread `site_copy`, which adds the journal ─> the event loop
+//
 // Invariant: like a link, the copy holds nothing that the sponsor can lose.
 #include <fmt/core.h>
 
+#include "conf/settings/replication.h"
+#include "datatypes/keyspace/lazy_free.h"
 #include "persistence/forkless/forkless_source.h"
+#include "protocol/base/background.h"
 #include "protocol/base/log.h"
 #include "server/core/scheduler.h"
 #include "server/session/sessions.h"
 #include "server/sites/copy_writer.h"
 #include "server/sites/handlers.h"
+#include "server/sites/peer_client.h"
 #include "server/sites/site_service.h"
 #include "server/sites/site_tasks.h"
 #include "server/storage/snapshot_task.h"
@@ -34,23 +40,33 @@ class CopySender final : public SiteTask {
   private:
     Result<Progress> await_durability(std::int64_t now_us);
     Status start_snapshot();
-    Status poll_snapshot();
-    Progress send_frame(Session& client);
+    Status start_writer();
+    Status poll_threads();
+    Result<Progress> send_frame(Session& client, std::int64_t now_us);
 
     SiteService& service_;
     const Dependencies& deps_;
     const SiteId joiner_;
     std::shared_ptr<SnapshotChunkQueue> frames_;  // null before the moment
-    int snapshot_id_ = 0;                         // 0 unless it is running
-    std::uint64_t journal_end_ = 0;               // at the moment
-    std::int64_t timeout_us_ = kNeverUs;          // of the wait for durability
+    std::shared_ptr<CopySpool> keys_;             // likewise
+    std::optional<Background> writer_;
+    std::optional<Status> written_;            // the result of `writer_`
+    int snapshot_id_ = 0;                      // 0 unless it is running
+    std::uint64_t journal_end_ = 0;            // at the moment
+    std::int64_t timeout_us_ = kNeverUs;       // of the wait for durability
+    std::int64_t read_timeout_us_ = kNeverUs;  // of the wait for the joiner
 };
 
 CopySender::~CopySender() {
-    if (snapshot_id_ == 0) return;
+    if (frames_ == nullptr) return;
     frames_->close();
-    deps_.source.stop(snapshot_id_);
-    static_cast<void>(deps_.source.wait(snapshot_id_));
+    keys_->cancel();
+    if (snapshot_id_ != 0) {
+        deps_.source.stop(snapshot_id_);
+        static_cast<void>(deps_.source.wait(snapshot_id_));
+    }
+    writer_.reset();
+    deps_.lazy_free.submit(1, [keys = std::make_shared<decltype(keys_)>(std::move(keys_))] { keys->reset(); });
 }
 
 Result<Progress> CopySender::step(Session* client, std::int64_t now_us) {
@@ -66,11 +82,12 @@ Result<Progress> CopySender::step(Session* client, std::int64_t now_us) {
         timeout_us_ = kNeverUs;
         if (deps_.source.running()) return Progress::waits;
         KEEL_TRY(start_snapshot());
+        KEEL_TRY(start_writer());
         log_notice("Sending the shared keys to site '{}'", member->name);
     }
-    KEEL_TRY(poll_snapshot());
+    KEEL_TRY(poll_threads());
     if (links->durable().position < journal_end_) return await_durability(now_us);
-    return send_frame(*client);
+    return send_frame(*client, now_us);
 }
 
 // The joiner receives keepalives, so it would wait indefinitely.
@@ -82,11 +99,12 @@ Result<Progress> CopySender::await_durability(std::int64_t now_us) {
 
 Status CopySender::start_snapshot() {
     frames_ = std::make_shared<SnapshotChunkQueue>();
+    keys_ = std::make_shared<CopySpool>(deps_.settings.process.directory);
     journal_end_ = service_.site()->journal().end();
     SnapshotTask task = snapshot_task(deps_.settings.process, ChildWork::snapshot);
-    task.sink = [frames = frames_, state = service_.site()->save(joiner_),
-                 shared = SharedKeys{deps_.keyspace.shared.prefixes}](int, rdb::SnapshotStream& snapshot) {
-        Status written = write_copy(state, shared, snapshot, *frames);
+    task.sink = [frames = frames_, keys = keys_, shared = SharedKeys{deps_.keyspace.shared.prefixes}](
+                    int, rdb::SnapshotStream& snapshot) {
+        Status written = spool_shared_keys(shared, snapshot, *keys);
         if (!written) frames->close(std::string{written.error().text()});
         return written;
     };
@@ -98,21 +116,42 @@ Status CopySender::start_snapshot() {
     return {};
 }
 
-Status CopySender::poll_snapshot() {
-    const auto end = snapshot_id_ != 0 ? deps_.source.poll(snapshot_id_) : std::nullopt;
-    if (!end) return {};
-    snapshot_id_ = 0;
-    if (end->outcome == SnapshotSource::Outcome::good) return {};
-    const std::string error = frames_->error();
-    frames_->close();
-    return Error{error.empty() ? "the copy has made no progress within snapshot-stall-timeout" : error};
+// In the same step as start_snapshot().
+Status CopySender::start_writer() {
+    Background& writer = writer_.emplace([] {}, "site_copy");
+    if (!writer.started()) return Error{writer.started().error()};
+    writer.submit([state = service_.site()->save(joiner_), &keys = *keys_,
+                   &frames = *frames_] { return write_copy(state, keys, frames); },
+                  [this](Status written) { written_ = std::move(written); });
+    return {};
 }
 
-Progress CopySender::send_frame(Session& client) {
+// A failed snapshot also fails the writer, and its error is the cause.
+Status CopySender::poll_threads() {
+    if (writer_) writer_->run_completions();
+    if (const auto end = snapshot_id_ != 0 ? deps_.source.poll(snapshot_id_) : std::nullopt) {
+        snapshot_id_ = 0;
+        if (end->outcome != SnapshotSource::Outcome::good) {
+            const std::string error = frames_->error();
+            return Error{error.empty() ? "the copy has made no progress within snapshot-stall-timeout" : error};
+        }
+    }
+    if (!written_ || *written_) return {};
+    const std::string error = frames_->error();
+    return error.empty() ? Error{written_->error()} : Error{error};
+}
+
+Result<Progress> CopySender::send_frame(Session& client, std::int64_t now_us) {
     constexpr std::size_t kMaxUnsentBytes = std::size_t{256} << 10;
-    if (client.output.bytes() > kMaxUnsentBytes) return Progress::waits;
+    if (client.output.bytes() > kMaxUnsentBytes) {
+        const std::int64_t timeout_ms = std::int64_t{deps_.settings.replication.timeout_s} * 1000;
+        read_timeout_us_ = std::min(read_timeout_us_, time_after_us(now_us, timeout_ms));
+        if (now_us < read_timeout_us_) return Progress::waits;
+        return Error{"the new site has read nothing of the copy within repl-timeout"};
+    }
+    read_timeout_us_ = kNeverUs;
     const std::string frame = frames_->pop();
-    if (frame.empty()) return snapshot_id_ == 0 ? Progress::done : Progress::waits;
+    if (frame.empty()) return written_ && snapshot_id_ == 0 ? Progress::done : Progress::waits;
     client.reply.bulk(frame);
     deps_.clients.wrote_to(client);
     return Progress::continues;
@@ -123,6 +162,14 @@ Result<SiteId> parse_last_site_id(Args& arguments) {
     KEEL_TRY(arguments.done());
     if (!std::in_range<SiteId>(id)) return errors::kNotInteger;
     return static_cast<SiteId>(id);
+}
+
+// The link user can add only a site that the operator has configured.
+Status check_joiner(const SiteSettings& settings, const Group& group, Bytes name, SiteId id) {
+    if (group.find_active(name) != nullptr) return {};  // Site::admit() decides
+    if (const auto peer = find_site_peer(settings, name); !peer)
+        return Error{fmt::format("at site '{}', {}", group.self().name, peer.error().text())};
+    return id == sponsored_id(id, group.self().id) ? Status{} : Status{Error{"the id of the new site cannot be used"}};
 }
 
 void write_group(Reply& out, PartKind kind, const Group& group, SiteId self) {
@@ -149,6 +196,7 @@ Status sitelink_admit(SiteService& service, Context& cx) {
     KEEL_TRY(with_code(kUnavailableCode, service.working_links()));
     LocalSite& site = service.site();
     if (!site.may_write()) return Error{fmt::format("{}the server cannot write now", kUnavailableCode)};
+    KEEL_TRY(with_code(kRefusedCode, check_joiner(cx.settings.sites, site->group(), name, id)));
     KEEL_TRY(with_code(kRefusedCode, site->admit(id, name, cx.now())));
     site.propagate_records();
     log_notice("Admitted site '{0}' to the group. If it does not complete SITE JOIN, run SITE FORGET {0}", name);

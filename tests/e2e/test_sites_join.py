@@ -38,6 +38,12 @@ def ask(server, *request):
         return c(*request)
 
 
+def sponsored_id(sponsor, number):
+    """As in server/sites/local_site.cpp."""
+    own_id = int.from_bytes(sponsor("SITELINK", "GROUP")[2:6], "little")
+    return ((1 + own_id % 4094) << 20) + number
+
+
 def assert_equal_digests(group):
     group.converge()
     expected = group[0]("SITE", "DIGEST")
@@ -145,8 +151,12 @@ def test_a_refused_join_changes_neither_site(start):
     us.set_peers([eu])
     assert eu.info()["count"] == 1
 
-    for number, name in enumerate(["us", *"abcdef"], 1):
-        assert isinstance(eu("SITELINK", "ADMIT", name, number), bytes)
+    configure(eu, "site-peer", "")
+    assert_error(us("SITE", "JOIN", "eu", "DISCARD"), "at site 'eu', no site-peer line has the address of site 'us'")
+    names = ["us", *"abcdef"]
+    configure(eu, "site-peer", " ".join("%s 127.0.0.1:%d" % (name, us.server.port) for name in [*names, "ninth"]))
+    for number, name in enumerate(names):
+        assert isinstance(eu("SITELINK", "ADMIT", name, sponsored_id(eu, number)), bytes)
     assert_error(eu("SITELINK", "COPY", 99), "no site with this id")
     assert_error(us("SITE", "JOIN", "eu", "DISCARD"), "already has a site 'us'")
     configure(us, "site-name", "ninth")
@@ -276,3 +286,51 @@ def test_a_new_site_links_with_the_others_although_its_sponsor_is_lost(start):
     assert us("SITE", "FORGET", "eu") == "OK"
     assert group.converge(us, ap)[b"s:n"].value == b"3"
     group.wait_until_stable(us, ap)
+
+
+def test_two_sites_do_not_admit_the_same_id(start):
+    eu, us = group = form_group(start)
+    group.add("ap")
+    while sponsored_id(eu, 0) == sponsored_id(us, 0):  # one pair in 4,094
+        assert eu("SITE", "FORGET", "us") == us("SITE", "JOIN", "eu", "DISCARD") == "OK"
+    with group.partitioned():
+        assert isinstance(eu("SITELINK", "ADMIT", "ap", sponsored_id(eu, 7)), bytes)
+        assert_error(us("SITELINK", "ADMIT", "ap", sponsored_id(eu, 7)), "cannot be used")
+    assert eu("SITE", "FORGET", "ap") == "OK" and us("INCR", "s:n") == 1
+    assert list(group.converge(eu, us)) == [b"s:n"]
+
+
+def test_a_stalled_joiner_delays_neither_writes_nor_snapshots(start):
+    eu, us = group = sponsor_and_joiner(start)
+    configure(eu, "snapshot-buffer-limit", "1mb", "snapshot-stall-timeout", 3600)
+    for site in group:
+        configure(site, "site-timeout", 600_000)
+
+    def overwrite_keys():
+        for first in range(0, 400, 40):
+            eu.c.pipeline(["SET", "s:%d" % i, os.urandom(100_000)] for i in range(first, first + 40))
+    overwrite_keys()
+    wait_for(lambda: eu.server.info("persistence")["aof_rewrite_in_progress"] == "0")
+    configure(eu, "auto-aof-rewrite-percentage", 0, "rdb-key-save-delay", 5000)
+    with us.server.client() as c:
+        c.send("SITE", "JOIN", "eu")
+        wait_for(lambda: us("DBSIZE") > 0)
+        with group.partitioned(silently=True):
+            configure(eu, "rdb-key-save-delay", 0)
+            overwrite_keys()
+            wait_for(lambda: not isinstance(eu("BGSAVE"), Error))
+            assert us.info()["state"] == "joining"
+        assert c.read() == "OK"
+    assert_equal_digests(group)
+
+
+def test_a_sponsor_ends_a_copy_that_the_joiner_does_not_read(start):
+    eu, us = group = sponsor_and_joiner(start, {"site-timeout": 600_000})
+    configure(eu, "repl-timeout", 2, "rdb-key-save-delay", 5000)
+    eu.c.pipeline(["SET", "s:%d" % i, os.urandom(100_000)] for i in range(300))
+    with us.server.client() as c:
+        c.send("SITE", "JOIN", "eu")
+        wait_for(lambda: us("DBSIZE") > 0)
+        with group.partitioned(silently=True):
+            eu.server.wait_log("has read nothing of the copy within repl-timeout")
+        assert_error(c.read(), "Repeat SITE JOIN")
