@@ -6,6 +6,7 @@
 // crash would then usually lose acknowledged writes. So writes overlap those fsyncs, unless that has delayed the event loop.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -19,11 +20,13 @@ class SyncOverlap {
     void begin_sync(bool is_disk_quick) { is_allowed_ = std::exchange(is_requested_, false) && is_disk_quick; }
     [[nodiscard]] bool is_allowed() const { return is_allowed_ && Clock::now() >= paused_until_; }
 
-    // After an overlapping write. Blocked writes take at most 0.5 % of the time.
+    // After an overlapping write. Blocked writes take about 0.5 % of the time. The limit is for a paused process.
     void end_write(Clock::time_point began) {
         constexpr std::chrono::milliseconds kBlocked{1};
         constexpr int kPauseFactor = 200;
-        if (const auto took = Clock::now() - began; took > kBlocked) paused_until_ = began + kPauseFactor * took;
+        constexpr Clock::duration kMaxPause = std::chrono::seconds{30};
+        if (const auto took = Clock::now() - began; took > kBlocked)
+            paused_until_ = began + took + std::min(kPauseFactor * took, kMaxPause);
     }
 
   private:
