@@ -220,8 +220,7 @@ void schedule_periodic_tasks(Server& server) {
         server.snapshots.cron();
         server.append_log.cron();
         server.compaction.look();
-        if (const sites::Site* const site = server.sites->site().get())
-            server.sites->forecast().sample(server.clock.steady_us(), site->journal().bytes());
+        if (server.sites->is_active()) server.sites->sample_growth();
     });
     scheduler.add_periodic([&server] { server.replicator.cron(); });
     scheduler.add_periodic([&server] { server.failover.cron(); });

@@ -176,7 +176,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The site journal of {{ $labels.instance }} will be full within four hours."
-          remedy: "Reconnect the site that is behind, raise site-journal-size, or use SITE FORGET."
+          remedy: "Reconnect the site that is behind, raise site-journal-size or maxmemory, or use SITE FORGET."
 
       - alert: KeelUncertainReplies
         expr: rate(keel_consistency_uncertain_replies_total[2m]) > 0

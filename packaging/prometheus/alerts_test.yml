@@ -362,6 +362,6 @@ tests:
           - exp_labels: {job: keel, instance: a, severity: critical}
             exp_annotations:
               summary: "The site journal of a will be full within four hours."
-              remedy: "Reconnect the site that is behind, raise site-journal-size, or use SITE FORGET."
+              remedy: "Reconnect the site that is behind, raise site-journal-size or maxmemory, or use SITE FORGET."
       - {alertname: KeelCriticalProblem, eval_time: 20m}
       - {alertname: KeelProblem, eval_time: 20m}

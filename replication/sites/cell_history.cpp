@@ -3,6 +3,11 @@
 
 namespace keel::sites {
 
+std::size_t CellHistory::Node::memory_bytes() const {
+    constexpr std::size_t kIndexBytes = 48;  // in the table and in the tree
+    return sizeof(Node) + kIndexBytes + name.size() + cell.increments.memory_bytes();
+}
+
 CellHistory::~CellHistory() {
     by_name_.drain([](Node* node) { delete node; });
 }
@@ -13,9 +18,12 @@ void CellHistory::update(Bytes name, absl::FunctionRef<void(Cell&)> modify) {
     if (node == nullptr) {
         node = new Node{std::string{name}};
         by_name_.insert(node, hash);
+    } else {
+        memory_bytes_ -= node->memory_bytes();
     }
     const Stamp before = node->cell.first();
     modify(node->cell);
+    memory_bytes_ += node->memory_bytes();
     const Stamp after = node->cell.first();
     KEEL_CHECK(after.is_set());
     if (after == before) return;
@@ -28,6 +36,7 @@ std::size_t CellHistory::drop_through(const Stamp& stamp, std::size_t max_cells,
     for (; count < max_cells && !by_first_.empty() && by_first_.begin()->first <= stamp; ++count) {
         Node* const node = by_first_.begin()->second;
         by_first_.erase(by_first_.begin());
+        memory_bytes_ -= node->memory_bytes();
         node->cell.put = {};
         node->cell.increments.drop_through(stamp);
         visit(node->name, node->cell);
@@ -36,6 +45,7 @@ std::size_t CellHistory::drop_through(const Stamp& stamp, std::size_t max_cells,
             delete node;
         } else {
             by_first_.emplace(node->cell.first(), node);
+            memory_bytes_ += node->memory_bytes();
         }
     }
     return count;

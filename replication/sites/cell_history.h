@@ -38,13 +38,18 @@ class CellHistory {
     std::size_t drop_through(const Stamp& stamp, std::size_t max_cells, Visitor visit);
 
     [[nodiscard]] std::size_t size() const { return by_name_.size(); }
+    // An estimate.
+    [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
     [[nodiscard]] const Cell* find(Bytes name) const;
     void each(Visitor visit) const;
 
   private:
+    static constexpr std::size_t kEmptyBytes = 256;  // with the first allocations of both indexes
+
     struct Node {
         using Item = Node;
         static Bytes key(const Node* node) { return node->name; }
+        [[nodiscard]] std::size_t memory_bytes() const;
 
         std::string name;
         Cell cell{};
@@ -52,6 +57,7 @@ class CellHistory {
 
     Table<Node> by_name_;  // owns the nodes
     absl::btree_set<std::pair<Stamp, Node*>> by_first_;
+    std::size_t memory_bytes_ = kEmptyBytes;
 };
 
 }  // namespace keel::sites

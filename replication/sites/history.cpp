@@ -21,6 +21,11 @@ struct History::Key {
         ::operator delete(key);
     }
     [[nodiscard]] Bytes name() const { return {reinterpret_cast<const char*>(this + 1), name_size}; }
+    [[nodiscard]] std::size_t memory_bytes() const {
+        constexpr std::size_t kIndexBytes = 20;  // in the table, and the allocator's rounding
+        return sizeof(Key) + name_size + sizeof(Queued) + kIndexBytes + (members ? members->memory_bytes() : 0) +
+               (increments ? sizeof(Increments) + increments->memory_bytes() : 0);
+    }
     // If no change since the stable time has set the TTL, the writer had the same one as every site.
     [[nodiscard]] UnixMs expiry_after(const Change& change) const {
         return expiry_stamp.is_set() ? expiry_ms : change.expiry_ms;
@@ -42,6 +47,7 @@ struct History::Key {
     std::uint32_t name_size = 0;
     CellType type = CellType::string;  // at `last`
     bool has_expired = false;          // at `floor`
+    bool has_missed_ttl = false;       // the change at `last` is concurrent with the one at `expiry_stamp`
 };
 
 namespace {
@@ -82,6 +88,7 @@ History::Key& History::open(Bytes name) {
     Key* const key = Key::make(name);
     keys_.insert(key, hash);
     queue_.push_back({newest_, key});
+    memory_bytes_ += key->memory_bytes();
     return *key;
 }
 
@@ -91,6 +98,13 @@ History::Outcome History::merge(const Stamp& stamp, const Change& change, Data* 
     newest_ = std::max(newest_, stamp.time);
     Key& key = open(change.key);
     key.touched = std::max(key.touched, stamp.time);
+    memory_bytes_ -= key.memory_bytes();
+    const Outcome outcome = merge_change(key, stamp, change, data);
+    memory_bytes_ += key.memory_bytes();
+    return outcome;
+}
+
+History::Outcome History::merge_change(Key& key, const Stamp& stamp, const Change& change, Data* data) {
     if (change.op == Op::clear) return clear_through(key, stamp, false, data);
     if (change.op == Op::expire) return clear_through(key, change.place, true, data);
 
@@ -100,8 +114,13 @@ History::Outcome History::merge(const Stamp& stamp, const Change& change, Data* 
     if (sets_expiry) {
         key.expiry_stamp = stamp;
         key.expiry_ms = change.expiry_ms;
+        key.has_missed_ttl = stamp < key.last;
     }
-    if (change.has_cell()) outcome = merge_cell(key, stamp, change, data);
+    if (change.has_cell()) {
+        outcome = merge_cell(key, stamp, change, data);
+        if (stamp == key.last)
+            key.has_missed_ttl = change.op != Op::remove && change.expiry_ms != key.expiry_after(change);
+    }
     if (sets_expiry && data != nullptr) data->set_expiry(change.key, key.expiry_ms);
     return outcome;
 }
@@ -206,6 +225,14 @@ Stamp History::last_place(Bytes name) const {
     return key == nullptr ? Stamp{} : std::max({key->floor, key->last, key->expiry_stamp});
 }
 
+std::optional<History::MissedTtl> History::missed_ttl(Bytes name) const {
+    const Key* const key = keys_.find(name, hash_bytes(name));
+    if (key == nullptr || !key->has_missed_ttl || key->last <= std::max(key->floor, key->expiry_stamp))
+        return std::nullopt;
+    if (key->expiry_ms == kNoExpiry || key->expiry_ms > ms_of(key->last.time)) return std::nullopt;
+    return MissedTtl{key->last, key->expiry_stamp};
+}
+
 bool History::is_stable(Bytes name) const {
     const Key* const key = keys_.find(name, hash_bytes(name));
     return key == nullptr || key->touched <= stable_;
@@ -226,6 +253,7 @@ void History::prune(std::size_t budget) {
             keys_.prefetch_line(hash_bytes(queue_[kAhead].key->name()));
         }
         Key* const key = queue_.front().key;
+        memory_bytes_ -= key->memory_bytes();
         if (key->touched <= stable_) {
             drop_cells(*key);
             keys_.erase_item(key, hash_bytes(key->name()));
@@ -233,6 +261,7 @@ void History::prune(std::size_t budget) {
         } else {
             if (key->increments) key->increments->drop_through(Stamp::end_of(stable_));
             if (key->members) budget -= key->members->drop_through(Stamp::end_of(stable_), budget, ignore_cell);
+            memory_bytes_ += key->memory_bytes();
             if (budget == 0) return;
             queue_.push_back({newest_, key});
         }

@@ -16,6 +16,7 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -41,6 +42,12 @@ class History {
         Stamp replaced{};  // the newest change that it overwrote
     };
 
+    // A write after the expiry time of its key, at a site that did not have that TTL yet.
+    struct MissedTtl {
+        Stamp write;
+        Stamp ttl;
+    };
+
     History();
     ~History();
     History(const History&) = delete;
@@ -52,6 +59,8 @@ class History {
     void prefetch(std::span<const Bytes> keys) const;
     // Not set if the key has no history.
     [[nodiscard]] Stamp last_place(Bytes key) const;
+    // For the conflict log: the key's last write, if it is one.
+    [[nodiscard]] std::optional<MissedTtl> missed_ttl(Bytes key) const;
     // Whether all sites have every change of the key that this site has.
     [[nodiscard]] bool is_stable(Bytes key) const;
 
@@ -60,6 +69,8 @@ class History {
     // Frees about `budget` keys or cells.
     void prune(std::size_t budget);
     [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
+    // An estimate, without what is only waiting to be freed.
+    [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
 
   private:
     struct Key;
@@ -73,6 +84,7 @@ class History {
     };
 
     Key& open(Bytes name);
+    Outcome merge_change(Key& key, const Stamp& stamp, const Change& change, Data* data);
     Outcome merge_cell(Key& key, const Stamp& stamp, const Change& change, Data* data);
     static Outcome merge_string(Key& key, const Stamp& stamp, const Change& change, Data* data);
     static Outcome merge_member(Key& key, const Stamp& stamp, const Change& change, Data* data);
@@ -85,6 +97,7 @@ class History {
     std::vector<std::unique_ptr<CellHistory>> retired_;  // too large to free at once
     Time stable_ = 0;
     Time newest_ = 0;
+    std::size_t memory_bytes_ = 0;  // the sum over `keys_`
 };
 
 }  // namespace keel::sites

@@ -7,7 +7,6 @@
 namespace keel::sites {
 
 void Increments::add(const Stamp& stamp, std::int64_t delta) {
-    constexpr std::size_t kBlockBytes = 3800;  // just below a capacity that a growing string has
     const auto found = std::ranges::find(queues_, stamp.site, &Queue::site);
     Queue& queue = found != queues_.end() ? *found : queues_.emplace_back(Queue{stamp.site});
     if (queue.blocks.empty() || queue.blocks.back().bytes.size() >= kBlockBytes)
@@ -45,6 +44,14 @@ std::int64_t Increments::sum() const {
     std::uint64_t total = 0;
     for (const Queue& queue : queues_) total += queue.sum;
     return static_cast<std::int64_t>(total);
+}
+
+std::size_t Increments::memory_bytes() const {
+    constexpr std::size_t kNodeBytes = sizeof(Block) + 2 * sizeof(void*);
+    std::size_t bytes = queues_.capacity() * sizeof(Queue);
+    for (const Queue& queue : queues_)
+        bytes += queue.blocks.size() * (kNodeBytes + kBlockBytes) - kBlockBytes + queue.blocks.back().bytes.capacity();
+    return bytes;
 }
 
 Stamp Increments::first() const {

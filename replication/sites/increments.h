@@ -32,8 +32,12 @@ class Increments {
     // Not set if empty.
     [[nodiscard]] Stamp first() const;
     [[nodiscard]] Stamp last() const;
+    // An estimate. O(sites).
+    [[nodiscard]] std::size_t memory_bytes() const;
 
   private:
+    static constexpr std::size_t kBlockBytes = 3800;  // just below a capacity that a growing string has
+
     struct Block {
         Time base;  // of the increment before `offset`
         Time last;

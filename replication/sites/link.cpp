@@ -65,9 +65,8 @@ Status check_author(const Group& group, const Stamp& stamp, Bytes sender_name) {
     const Member* const author = group.find(stamp.site);
     if (author != nullptr && author->state != Member::State::removed) return {};
     return Error{
-        fmt::format("site '{0}' has writes from outside the group, "
-                    "as after a restore or a join during a removal. Remove '{0}' with SITE FORGET, then run SITE JOIN "
-                    "with DISCARD there",
+        fmt::format("site '{0}' has writes from outside the group, as after a restore or a join during a removal. Run "
+                    "SITE FORGET {0} wherever INFO sites lists it, then SITE JOIN with DISCARD at '{0}'",
                     sender_name)};
 }
 

@@ -45,7 +45,9 @@ bool Site::may_expire(Bytes key, UnixMs expiry_ms) const {
 void Site::record_expiry(Bytes key, UnixMs expiry_ms, UnixMs now_ms) {
     const Stamp place =
         std::max(Stamp::end_of(std::max(time_of(expiry_ms), group_.frontier())), history_.last_place(key));
-    record({.op = Op::expire, .key = key, .place = std::min(place, open_stamp(now_ms))}, now_ms);
+    const Change expiry{.op = Op::expire, .key = key, .place = std::min(place, open_stamp(now_ms))};
+    note_missed_ttl(expiry);
+    record(expiry, now_ms);
 }
 
 void Site::commit() {
@@ -115,8 +117,11 @@ Status Site::merge(const Record& record, Data& data, UnixMs now_ms) {
     KEEL_CHECK(!open_.is_set() && !is_joining_);  // invariant 3
     KEEL_TRY(group_.check(record));
     expire_recreated_keys(record, data, now_ms);
-    for (ChangeReader reader{record}; const Change* const change = reader.next();)
-        note_conflict(record.stamp, *change, history_.merge(record.stamp, *change, &data));
+    for (ChangeReader reader{record}; const Change* const change = reader.next();) {
+        const bool is_noted = change->op == Op::expire && note_missed_ttl(*change);
+        const History::Outcome outcome = history_.merge(record.stamp, *change, &data);
+        if (!is_noted) note_conflict(record.stamp, *change, outcome);
+    }
     log().append(record.bytes);
     append(record);
     return {};
@@ -140,6 +145,14 @@ void Site::expire_recreated_keys(const Record& record, Data& data, UnixMs now_ms
         data.erase(change->key, true);
     }
     commit();
+}
+
+// Before an expiry is applied. When the write or the TTL arrives, a later change can still extend the TTL.
+bool Site::note_missed_ttl(const Change& change) {
+    const std::optional<History::MissedTtl> missed = history_.missed_ttl(change.key);
+    if (!missed || change.place < missed->write) return false;
+    conflicts_.add(change, missed->write, missed->ttl);
+    return true;
 }
 
 // Delivery is causal, so a change that arrives after a later one is concurrent with it. One that overwrites is concurrent

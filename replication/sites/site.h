@@ -84,6 +84,7 @@ class Site {
     std::string& log();
     void append(const Record& record);
     void add_to_journal(const Record& record);
+    bool note_missed_ttl(const Change& change);
     void note_conflict(const Stamp& stamp, const Change& change, const History::Outcome& outcome);
     Status load_records(Bytes records, bool are_new);
     Status check_saved(const Record& record);

@@ -32,7 +32,8 @@ void check_site_link(const SiteReport::Peer& peer, std::vector<Problem>& out) {
 // The journal also grows at the start of a burst of writes, so the forecast counts only while a site is behind.
 void check_site_journal(const SiteReport& report, std::vector<Problem>& out) {
     constexpr std::int64_t kWarningSeconds = std::int64_t{4} * 3600;
-    constexpr Bytes kRemedy = "Reconnect the site that is behind, raise site-journal-size, or use SITE FORGET.";
+    constexpr Bytes kRemedy =
+        "Reconnect the site that is behind, raise site-journal-size or maxmemory, or use SITE FORGET.";
     if (report.full_in_s == 0)
         out.push_back(
             {"site_journal_full", "critical", "The journal is full, so writes to shared keys get SITEFULL.", kRemedy});

@@ -28,12 +28,6 @@ std::vector<SiteReport::Peer> site_peers(const SiteService& service, const sites
     return peers;
 }
 
-std::int64_t seconds_until_full(const SiteReport& report, const sites::GrowthForecast& forecast) {
-    if (report.journal_bytes > report.max_journal_bytes) return 0;
-    if (report.unstable_keys == 0) return -1;  // the journal has only heartbeats
-    return forecast.seconds_to_grow_by(report.max_journal_bytes - report.journal_bytes).value_or(-1);
-}
-
 }  // namespace
 
 SiteReport site_report(const Server& server) {
@@ -54,7 +48,8 @@ SiteReport site_report(const Server& server) {
     report.disk_bytes = service.spill().disk_bytes();
     report.has_spill_error = !service.spill().last_error().empty();
     report.unstable_keys = site->history().key_count();
-    report.full_in_s = seconds_until_full(report, service.forecast());
+    report.history_bytes = site->history().memory_bytes();
+    report.full_in_s = service.seconds_until_full().value_or(-1);
     report.stable_age_ms = std::max<std::int64_t>(server.clock.wall_ms() - sites::ms_of(group.stable()), 0);
     report.conflicts = site->conflicts().total();
     return report;

@@ -46,6 +46,7 @@ void site_group(const Server& server, MetricSink& out) {
     out.field("site_journal_disk_bytes", report.disk_bytes);
     out.status("site_journal_disk_status", !report.has_spill_error);
     out.field("site_journal_keys", report.unstable_keys);
+    out.field("site_journal_keys_bytes", report.history_bytes);
     out.field("site_journal_full_seconds", report.full_in_s);
     out.field("site_stable_age_ms", report.stable_age_ms);
     out.field("site_conflicts", report.conflicts);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Estimates when the journal reaches its limit, from its net growth in the last minute.
+// Estimates when a size reaches its limit, from its net growth in the last minute.
 #pragma once
 
 #include <algorithm>
@@ -27,6 +27,10 @@ class GrowthForecast {
         const auto growth = static_cast<double>(samples_.back().bytes - samples_.front().bytes);
         const double window_s = static_cast<double>(samples_.back().time_us - samples_.front().time_us) / kSecondUs;
         return std::llround(std::clamp(static_cast<double>(bytes) / growth * window_s, 1.0, kMaxSeconds));
+    }
+    // The same, but 0 if it already does.
+    [[nodiscard]] std::optional<std::int64_t> seconds_to_exceed(std::uint64_t limit_bytes, std::uint64_t bytes) const {
+        return bytes > limit_bytes ? 0 : seconds_to_grow_by(limit_bytes - bytes);
     }
 
   private:

@@ -60,6 +60,23 @@ sites::PeerStatus SiteService::status_of(const sites::Member& member) const {
     return status;
 }
 
+std::optional<std::int64_t> SiteService::seconds_until_full() const {
+    const auto until_journal =
+        journal_growth_.seconds_to_exceed(deps_.settings.sites.journal_bytes, site_->journal().bytes());
+    if (until_journal != 0 && site_->history().key_count() == 0) return std::nullopt;  // only heartbeats
+    const std::optional<std::uint64_t> limit = site_.max_history_bytes();
+    const auto until_history =
+        limit ? history_growth_.seconds_to_exceed(*limit, site_->history().memory_bytes()) : std::nullopt;
+    return until_journal && until_history ? std::min(until_journal, until_history)
+                                          : std::max(until_journal, until_history);
+}
+
+void SiteService::sample_growth() {
+    const std::int64_t now_us = deps_.clock.steady_us();
+    journal_growth_.sample(now_us, site_->journal().bytes());
+    history_growth_.sample(now_us, site_->history().memory_bytes());
+}
+
 sites::SiteTasks& SiteService::tasks() {
     if (!tasks_) tasks_ = std::make_unique<sites::SiteTasks>(deps_);
     return *tasks_;

@@ -39,7 +39,10 @@ class SiteService {
 
     // Of another site of the group.
     [[nodiscard]] sites::PeerStatus status_of(const sites::Member& member) const;
-    [[nodiscard]] sites::GrowthForecast& forecast() { return forecast_; }
+    // Until writes to shared keys get SITEFULL: 0 if they do. Nothing unless a limit is being approached.
+    [[nodiscard]] std::optional<std::int64_t> seconds_until_full() const;
+    // A periodic task, for that estimate.
+    void sample_growth();
 
     [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
     // False if the next two need not be called.
@@ -73,7 +76,8 @@ class SiteService {
     sites::WriteRecorder recorder_;
     std::optional<sites::SiteLinks> links_;
     std::unique_ptr<sites::SiteTasks> tasks_;  // null while there are none
-    sites::GrowthForecast forecast_;
+    sites::GrowthForecast journal_growth_;
+    sites::GrowthForecast history_growth_;
     std::int64_t heartbeat_us_ = 0;  // of the last one
     std::int64_t configure_us_ = 0;  // when the links are next compared with the settings
     std::int64_t catch_up_began_us_ = 0;

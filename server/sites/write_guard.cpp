@@ -85,10 +85,14 @@ Status WriteGuard::check_write(const Call& call, bool must_finish) const {
 }
 
 Status WriteGuard::check_capacity() const {
-    if (site_->journal().bytes() <= deps_.settings.sites.journal_bytes) return spill_.check_capacity();
+    const std::optional<std::uint64_t> max_history_bytes = site_.max_history_bytes();
+    const bool is_history_full = max_history_bytes && site_->history().memory_bytes() > *max_history_bytes;
+    if (!is_history_full && site_->journal().bytes() <= deps_.settings.sites.journal_bytes)
+        return spill_.check_capacity();
     const Group& group = site_->group();
     const std::int64_t behind_s = std::max<std::int64_t>(ms_of(group.newest()) - ms_of(group.stable()), 0) / 1000;
-    return Error{fmt::format("SITEFULL site '{}' is {} s behind", group.slowest().name, behind_s)};
+    return Error{fmt::format("SITEFULL site '{}' is {} s behind{}", group.slowest().name, behind_s,
+                             is_history_full ? ", and the timestamps of changed keys take half of maxmemory" : "")};
 }
 
 }  // namespace keel::sites

@@ -378,3 +378,38 @@ def test_a_site_whose_sponsor_was_removed_before_its_join_arrived_is_refused(sta
     group.heal()
     wait_for(lambda: "site 'sa' has writes from outside the group" in us.server.log())
     assert us("KEYS", "s:*") == [b"s:old"]
+
+
+@pytest.mark.parametrize("write", ["DEL s:%d", "SREM s:set %d", "HDEL s:%d field"])
+def test_removals_of_missing_keys_stay_within_maxmemory(start, write):
+    eu, _ = group = form_group(start, config={"maxmemory": "16mb", "maxmemory-policy": "allkeys-lru"})
+    eu.run("SET local 1")
+    with group.partitioned():
+        eu.run("DEL s:first")
+        wait_for(lambda: eu.run("DEL s:%d" % random.getrandbits(32)) and eu.info()["journal_full_seconds"] > 0)
+        for first in range(0, 150_000, 1000):
+            last = eu.c.pipeline((write % i).split() for i in range(first, first + 1000))[-1]
+            if last != 0:
+                break
+        assert code(last) == "SITEFULL" and "half of maxmemory" in last
+        assert eu.info()["journal_full_seconds"] == 0 and eu.info()["journal_keys_bytes"] > 8 << 20
+        wait_for(lambda: int(eu.server.info("memory")["used_memory"]) < 16 << 20)
+        assert eu.run("GET local; SET local 2") == [b"1", "OK"]
+    group.wait_until_stable()
+    assert eu.info()["journal_keys_bytes"] == 0 and eu("DEL", "s:k") == 0
+
+
+def test_a_write_that_a_concurrent_ttl_deletes_is_a_conflict(start):
+    eu, us = group = form_group(start)
+    eu.run("SADD s:cart tea; SADD s:extended tea")
+    group.converge()
+    with group.partitioned():
+        eu.run("PEXPIRE s:extended 1; PEXPIRE s:cart 1")
+        wait_for(lambda: eu("EXISTS", "s:cart") == 0)
+        next_millisecond()
+        us.run("SADD s:cart milk; SADD s:extended milk; EXPIRE s:extended 9999")
+    assert list(group.converge()) == [b"s:extended"]
+    for site in group:
+        wait_for(lambda: site("DBSIZE") == 1)
+        lost = [conflict for conflict in map(pairs, site("SITE", "CONFLICTS")) if conflict[b"subject"] == b"value"]
+        assert [(one[b"key"], one[b"loser"], one[b"winner"]) for one in lost] == [(b"s:cart", b"us", b"eu")]

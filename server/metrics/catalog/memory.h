@@ -70,7 +70,8 @@ inline constexpr Metric kMemory[] = {
     gauge("mem_clients_normal_unshared", "keel_mem_clients_normal_unshared_bytes"),
     describe("AOF data held in memory until it is durable"),
     gauge("mem_aof_buffer", "redis_mem_aof_buffer_bytes"),
-    describe("The same as `site_journal_memory_bytes`. It is overhead, and counts toward `maxmemory`"),
+    describe(
+        "`site_journal_memory_bytes` plus `site_journal_keys_bytes`. It is overhead, and counts toward `maxmemory`"),
     info_only("mem_site_journal"),
     describe("The backlog, which all replicas share. Both have the same value"),
     gauge("mem_replication_backlog", "redis_mem_replication_backlog_bytes"),

@@ -26,6 +26,8 @@ inline constexpr Metric kSites[] = {
     gauge("site_journal_disk_status", "keel_site_journal_disk_ok"),
     describe("Keys with changes that some site has not acknowledged. Their timestamps stay in memory"),
     gauge("site_journal_keys", "keel_site_journal_keys"),
+    describe("Estimated memory of those timestamps. Above half of `maxmemory`, writes to shared keys get SITEFULL"),
+    gauge("site_journal_keys_bytes", "keel_site_journal_keys_bytes"),
     describe("Time until writes get SITEFULL, at the growth of the last minute. 0: full; -1: not growing"),
     gauge("site_journal_full_seconds", "keel_site_journal_full_seconds"),
     describe("All sites have acknowledged all changes that are older than this. A few seconds in an idle group"),

@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 #include <map>
 
+#include "datatypes/encodings/used_memory.h"
 #include "protocol/base/random.h"
 #include "replication/sites/cell_history.h"
 
@@ -65,6 +66,26 @@ TEST_CASE("site history: a large collection is pruned in steps") {
     CHECK(steps >= 10);
     CHECK(history.key_count() == 1000 - stable);
     CHECK(history.is_stable("k") == (stable == 1000));
+    CHECK((history.memory_bytes() == 0) == (stable == 1000));
+}
+
+TEST_CASE("site history: the estimated memory is close to the allocated memory") {
+    const auto [op, type, key_count, change_count] = GENERATE(table<Op, CellType, Time, Time>({
+        {Op::put, CellType::string, 20'000, 20'000},
+        {Op::add, CellType::string, 20'000, 20'000},
+        {Op::add, CellType::string, 1, 200'000},
+        {Op::put, CellType::set, 1, 20'000},
+        {Op::put, CellType::set, 20'000, 20'000},
+        {Op::add, CellType::hash, 2000, 20'000},
+    }));
+    CAPTURE(op, type, key_count);
+    History history;
+    const std::uint64_t before = used_memory();
+    for (Time time = 1; time <= change_count; ++time) {
+        const std::string key = "session:" + std::to_string(time % key_count);
+        history.merge({time, 1}, {.op = op, .type = type, .key = key, .cell = std::to_string(time)}, nullptr);
+    }
+    CHECK(static_cast<double>(history.memory_bytes()) == Approx(used_memory() - before).epsilon(0.25));
 }
 
 }  // namespace keel::sites

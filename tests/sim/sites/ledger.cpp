@@ -102,6 +102,10 @@ void Ledger::check_conflict(const Conflict& conflict, const RecordSet& known) co
             if (shown == conflict.winner && known[winner.record] && loser.stamp < winner.place &&
                 !entries_[winner.record].seen[loser.record])
                 return;
+            const UnixMs expiry_ms = winner.change.sets_expiry ? winner.change.expiry_ms : kNoExpiry;
+            if (winner.stamp == conflict.winner && expiry_ms != kNoExpiry && expiry_ms <= ms_of(loser.stamp.time) &&
+                loser.record != winner.record && !entries_[loser.record].seen[winner.record])
+                return run_.count("writes lost to a TTL");
         }
     }
     throw Violation{Check::conflict,

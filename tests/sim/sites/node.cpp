@@ -60,7 +60,10 @@ void Node::expire(Bytes key, bool is_background) {
     const UnixMs expiry_ms = std::exchange(keys_[index_of(key)], {}).expiry_ms;
     if (run_.without == Rule::expiry_record) return;
     run_.count(is_background ? Event{"background expiries"} : Event{"expiries before a write"});
+    const std::uint64_t conflicts = site_->conflicts().total();
     site_->record_expiry(key, run_.without == Rule::expiry_place ? ms_of(kMaxTime) : expiry_ms, now_ms());
+    if (run_.without == Rule::none && site_->conflicts().total() != conflicts)
+        ledger_.check_conflict(site_->conflicts().at(0), known_);
     open_.push_back({.op = Op::expire, .key = key, .expiry_ms = is_background ? expiry_ms : kNoExpiry});
 }
 

@@ -266,7 +266,7 @@ void World::check_cleanup(Node& node) const {
         if (!holds) throw Violation{Check::cleanup, fmt::format("site {} still has {}", node.self().id, what)};
     };
     while (node.site().has_garbage()) node.site().collect_garbage();
-    require(node.site().history().key_count() == 0, "a history");
+    require(node.site().history().key_count() == 0 && node.site().history().memory_bytes() == 0, "a history");
     require(node.group().restarts().empty(), "restarts");
     require(!clients_.is_journal_full(node), "a full journal");
     for (const Member& member : node.group().members())

@@ -9,7 +9,7 @@
 //   3. A key whose TTL was extended in time comes back whole, unless the site that hid it has written to it.
 //   4. Background expiry erases no concurrent write that followed the expiry time. A key that is created after
 //      its expiry and all its other changes has none of its old cells, unless a third site lags.
-//   5. The conflict log lists only writes that the winner had not seen.
+//   5. The conflict log lists only writes that the winner had not seen, or that had not seen the TTL that deleted them.
 //   6. A link stops only because of clock skew, membership or a restore, and then the cause names the restored site.
 //   7. Once idle, sites with working links have the same records and keys, also after a restore.
 //   8. At the end no history, expired key, leaving site or full journal remains.
