@@ -173,6 +173,15 @@ void replicate_sorted(Context& cx, Bytes destination, std::span<const Bytes> ele
     }
 }
 
+// Through its patterns. A replay would find the expired ones, which SORT has missed.
+bool may_read_shared_keys(Context& cx, const SortRequest& request) {
+    const auto matches = [&request](Bytes prefix) {
+        const auto may_name = [prefix](const Pattern& pattern) { return pattern.may_name_key_with(prefix); };
+        return (request.by && may_name(*request.by)) || std::ranges::any_of(request.gets, may_name);
+    };
+    return cx.db().index() == 0 && std::ranges::any_of(cx.keyspace.shared.prefixes, matches);
+}
+
 // A SORT without BY and GET, which reads no other key.
 class PlainSort final : public Precomputation {
   public:
@@ -268,10 +277,8 @@ Status answer(Context& cx, Dialect dialect) {
     const ValueRef list = elements.empty() ? ValueRef{} : type_ops(Type::list).make(elements, cx.settings.encodings);
     store(cx, Key{*request.destination}, list, elements.size());
     // In Redis and Valkey, the order of elements with equal text weights is unspecified.
-    const bool has_unspecified_order = request.alpha && request.by && !request.unordered;
-    // A replay would find the expired shared keys that a pattern has missed.
-    const bool may_miss_keys = cx.keyspace.shared.any() && (request.by || !request.gets.empty());
-    if ((has_unspecified_order || may_miss_keys) && !elements.empty() && cx.effects.heard())
+    const bool has_unspecified_order = request.alpha && request.by && !request.unordered && !elements.empty();
+    if ((has_unspecified_order || may_read_shared_keys(cx, request)) && cx.effects.heard())
         replicate_sorted(cx, *request.destination, elements);
     return {};
 }

@@ -40,6 +40,10 @@ class Pattern {
     // Whether what it stands for differs from element to element.
     [[nodiscard]] bool varies() const { return varies_; }
 
+    [[nodiscard]] bool may_name_key_with(Bytes prefix) const {
+        return varies_ && (before_.starts_with(prefix) || prefix.starts_with(before_));
+    }
+
     // The key for an element, written into `room`.
     Bytes key_for(Bytes element, std::string& room) const;
     [[nodiscard]] bool has_field() const { return !field_.empty(); }

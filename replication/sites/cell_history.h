@@ -44,7 +44,7 @@ class CellHistory {
     void each(Visitor visit) const;
 
   private:
-    static constexpr std::size_t kEmptyBytes = 256;  // with the first allocations of both indexes
+    static constexpr std::size_t kEmptyBytes = 160;  // with the first allocations of both indexes
 
     struct Node {
         using Item = Node;

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// A queue of frames in a temporary file, from one thread to another. The writer never waits for the reader, so a slow or
-// stalled joiner does not hold up the sponsor's snapshot, for which the clients' writes would wait.
+// A queue of compressed frames from one thread to another, which overflows into scratch files. So a slow or stalled joiner
+// does not hold up the sponsor's snapshot, for which the clients' writes would wait.
+//
+// Invariant: the files leave at least as much disk space free as they take, because the AOF needs it. Beyond that, or if
+// they cannot be written, the writer does wait for the reader.
 #pragma once
 
 #include <condition_variable>
 #include <deque>
 #include <mutex>
-#include <optional>
 #include <string>
 
-#include "persistence/temp_file.h"
+#include "server/sites/spill_files.h"
 
 namespace keel::sites {
 
@@ -18,8 +20,8 @@ class CopySpool {
   public:
     explicit CopySpool(std::string directory) : directory_(std::move(directory)) {}
 
-    // `frame` is not empty.
-    Status push(Bytes frame);
+    // Compresses the bytes into one frame.
+    Status push(Bytes bytes);
     // No frame follows.
     void finish();
     // Blocks until there is a frame. Empty after the last one.
@@ -28,12 +30,22 @@ class CopySpool {
     void cancel();
 
   private:
+    static constexpr std::size_t kMaxFramesInMemory = 16;
+
+    struct Queued {
+        std::string frame;
+        std::shared_ptr<const SpilledChunk> spilled;  // instead
+    };
+
+    [[nodiscard]] bool is_memory_full();
+    [[nodiscard]] std::shared_ptr<const SpilledChunk> try_spill(Bytes bytes);
+
     const std::string directory_;
-    std::optional<TempFile> file_;  // created by the first push()
-    std::uint64_t read_offset_ = 0;
+    SpillFiles files_{nullptr};
     std::mutex mutex_;  // guards what follows
     std::condition_variable has_changed_;
-    std::deque<std::size_t> unread_sizes_;
+    std::deque<Queued> queue_;
+    std::size_t frames_in_memory_ = 0;
     bool is_finished_ = false;
     bool is_cancelled_ = false;
 };

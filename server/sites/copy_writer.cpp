@@ -37,10 +37,10 @@ class SharedKeyStream final : public rdb::SnapshotStream {
     const SharedKeys& shared_;
 };
 
-Status cut_into_frames(Bytes commands, absl::FunctionRef<Status(std::string frame)> take) {
+Status cut_into_frames(Bytes commands, absl::FunctionRef<Status(Bytes piece)> take) {
     constexpr std::size_t kMaxFrameBytes = std::size_t{160} << 10;
     for (std::size_t at = 0; at < commands.size(); at += kMaxFrameBytes) {
-        KEEL_TRY(take(compress(commands.substr(at, kMaxFrameBytes))));
+        KEEL_TRY(take(commands.substr(at, kMaxFrameBytes)));
     }
     return {};
 }
@@ -50,8 +50,8 @@ class SpoolingSink final : public rdb::CommandSink {
     SpoolingSink(rdb::SnapshotStream& snapshot, CopySpool& spool) : snapshot_(snapshot), spool_(spool) {}
 
     Status write(std::string commands) override {
-        return cut_into_frames(commands, [this](const std::string& frame) -> Status {
-            KEEL_TRY(spool_.push(frame));
+        return cut_into_frames(commands, [this](Bytes piece) -> Status {
+            KEEL_TRY(spool_.push(piece));
             return snapshot_.note_progress();
         });
     }
@@ -65,7 +65,7 @@ class SpoolingSink final : public rdb::CommandSink {
 Status write_copy_part(Bytes part, SnapshotChunkQueue& frames) {
     std::string command;
     append_request(command, {kPartCommand, part});
-    return cut_into_frames(command, [&frames](std::string frame) { return frames.push(std::move(frame)); });
+    return cut_into_frames(command, [&frames](Bytes piece) { return frames.push(compress(piece)); });
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 //                                                   `─> AOF, replicas      `─> SharedData
 #pragma once
 
+#include <map>
 #include <optional>
 
 #include "server/sites/growth_forecast.h"
@@ -55,6 +56,8 @@ class SiteService {
     sites::SiteId unanswered_join_id = 0;
     // SITE JOIN has discarded the shared writes up to this position of the command stream.
     std::uint64_t discarded_until = 0;
+    // By joiner, the session of its last SITELINK COPY. An earlier one ends, and frees its scratch files.
+    std::map<sites::SiteId, std::uint64_t> copy_sessions;
 
   private:
     bool work_on_site();

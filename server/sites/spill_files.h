@@ -25,7 +25,8 @@ namespace keel::sites {
 
 class SpillFiles {
   public:
-    // Must destroy the file on another thread. Called only on the thread of the constructor.
+    // Must destroy the file on another thread. Called only on the thread of the constructor. Null if that
+    // thread drops no chunks.
     using Closer = std::function<void(std::unique_ptr<TempFile>)>;
 
     explicit SpillFiles(Closer closer, std::uint64_t min_segment_bytes = std::uint64_t{64} << 20);

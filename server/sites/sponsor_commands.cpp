@@ -55,6 +55,7 @@ class CopySender final : public SiteTask {
     std::uint64_t journal_end_ = 0;            // at the moment
     std::int64_t timeout_us_ = kNeverUs;       // of the wait for durability
     std::int64_t read_timeout_us_ = kNeverUs;  // of the wait for the joiner
+    bool has_begun_ = false;
 };
 
 CopySender::~CopySender() {
@@ -76,6 +77,8 @@ Result<Progress> CopySender::step(Session* client, std::int64_t now_us) {
     if (member == nullptr || member == &group.self() || (frames_ == nullptr && member->last != member->joined))
         return Error{"no site with this id is joining"};
     if (!member->is_active()) return Error{fmt::format("site '{}' was removed with SITE FORGET", member->name)};
+    if (!std::exchange(has_begun_, true)) service_.copy_sessions[joiner_] = client->id;
+    if (service_.copy_sessions[joiner_] != client->id) return Error{"the joining site has requested another copy"};
     if (frames_ == nullptr) {
         // A snapshot would delay the resynchronization of a voter that durability may depend on.
         if (!links->durable().vector.covers(Stamp{member->joined, joiner_})) return await_durability(now_us);

@@ -208,7 +208,7 @@ STORES_FROM_SHARED_KEYS = [
     "ZUNIONSTORE @ 2 s:zset set", "ZINTERSTORE @ 2 s:zset zset", "ZDIFFSTORE @ 2 zset s:zset", "ZRANGESTORE @ s:zset 0 -1",
     "ZRANGESTORE @ s:text 0 -1", "GEOSEARCHSTORE @ s:zset FROMLONLAT 0 0 BYRADIUS 40000 km", "BITOP OR @ s:text text",
     "GEORADIUS s:zset 0 0 40000 km STORE @", "PFMERGE @:new s:text", "SORT s:set ALPHA STORE @", "COPY s:text @ REPLACE",
-    "SORT list BY nosort GET s:* STORE @", "SORT list BY s:hash:*->weight STORE @",
+    "SORT list BY nosort GET s:* STORE @", "SORT list BY s:hash:*->weight STORE @", "SORT list BY s:* LIMIT 9 1 STORE @",
 ]
 
 

@@ -9,6 +9,7 @@ import pytest
 
 from keel import keel_only, wait_for
 from resp import Error
+from site_files import scratch_files
 from site_harness import SiteGroup, contents, form_group
 
 pytestmark = keel_only
@@ -334,3 +335,16 @@ def test_a_sponsor_ends_a_copy_that_the_joiner_does_not_read(start):
         with group.partitioned(silently=True):
             eu.server.wait_log("has read nothing of the copy within repl-timeout")
         assert_error(c.read(), "Repeat SITE JOIN")
+
+
+def test_a_second_copy_for_a_site_ends_the_first(start):
+    eu, _ = sponsor_and_joiner(start)
+    eu.c.pipeline(["SET", "s:%d" % i, os.urandom(100_000)] for i in range(300))
+    joiner = sponsored_id(eu, 1)
+    assert isinstance(eu("SITELINK", "ADMIT", "us", joiner), bytes)
+    with eu.server.client() as first, eu.server.client() as second:
+        first.send("SITELINK", "COPY", joiner)
+        wait_for(lambda: scratch_files(eu.server))
+        second.send("SITELINK", "COPY", joiner)
+        eu.server.wait_log("the joining site has requested another copy")
+    wait_for(lambda: not scratch_files(eu.server))

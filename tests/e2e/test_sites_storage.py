@@ -6,6 +6,7 @@ import pathlib
 import random
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -175,3 +176,23 @@ def test_a_full_disk_refuses_shared_writes_until_it_has_space(start, tmp_path):
         assert eu("INCR", "s:fills") == 29
         assert eu.server.log().count("Cannot move the site's journal to disk") == 1
     assert group.converge()[b"s:fills"].value == b"29"
+
+
+def test_the_copy_for_a_stalled_joiner_leaves_half_of_the_free_disk_space(start, tmp_path):
+    group = SiteGroup(start, {"site-timeout": 600_000, "snapshot-stall-timeout": 600, "auto-aof-rewrite-percentage": 0})
+    eu, us = group.add(surroundings=[DiskWithoutTheAof(8, tmp_path)]), group.add()
+    eu.run("SITE CREATE s:; CONFIG SET rdb-key-save-delay 5000")
+    eu.c.pipeline(["SET", "s:%d" % i, random.randbytes(100_000)] for i in range(300))
+    group.wait_until_stable(eu)
+
+    def free_mb():
+        return shutil.disk_usage(eu.server.file(".")).free / 2**20
+    with us.server.client() as c:
+        c.send("SITE", "JOIN", "eu")
+        wait_for(lambda: us("DBSIZE") > 0)
+        with group.partitioned(silently=True):
+            wait_for(lambda: free_mb() < 4.5)
+            time.sleep(0.5)  # long enough to fill the rest
+            assert free_mb() > 3.5
+        assert c.read() == "OK"
+    assert len(group.converge()) == 300

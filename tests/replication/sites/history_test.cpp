@@ -70,7 +70,7 @@ TEST_CASE("site history: a large collection is pruned in steps") {
 }
 
 TEST_CASE("site history: the estimated memory is close to the allocated memory") {
-    const auto [op, type, key_count, change_count] = GENERATE(table<Op, CellType, Time, Time>({
+    const auto [op, type, key_count, change_count] = GENERATE(Catch::Generators::table<Op, CellType, Time, Time>({
         {Op::put, CellType::string, 20'000, 20'000},
         {Op::add, CellType::string, 20'000, 20'000},
         {Op::add, CellType::string, 1, 200'000},
@@ -80,6 +80,7 @@ TEST_CASE("site history: the estimated memory is close to the allocated memory")
     }));
     CAPTURE(op, type, key_count);
     History history;
+    register_thread_memory();
     const std::uint64_t before = used_memory();
     for (Time time = 1; time <= change_count; ++time) {
         const std::string key = "session:" + std::to_string(time % key_count);
