@@ -136,6 +136,9 @@ std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
 void update_loads_keys(Server& server) {
     server.shares_keys = server.keyspace.shared.any();
     server.loads_keys = server.tier || (server.stores && !server.settings.stores.all.empty()) || server.shares_keys;
+    auto& on_fetch = server.dispatcher.prefetcher().on_fetch;
+    on_fetch = nullptr;
+    if (server.shares_keys) on_fetch = [&server](auto calls) { server.sites->recorder().prefetch(calls); };
 }
 
 std::unique_ptr<SiteService> make_sites(Server& server) {

@@ -76,6 +76,13 @@ void reset_to_increments(Data& data, const CellRef& cell, const Increments& incr
 
 Bytes History::KeyTraits::key(const Key* item) { return item->name(); }
 
+// It spans two cache lines, or three with its name.
+void History::KeyTraits::prefetch(const Key* item) {
+    keel::prefetch(item);
+    keel::prefetch(&item->touched);
+    keel::prefetch(item + 1);
+}
+
 History::History() = default;
 
 History::~History() {
@@ -249,8 +256,11 @@ void History::prune(std::size_t budget) {
         }
         constexpr std::size_t kAhead = 4;
         if (queue_.size() > 2 * kAhead) {
-            keel::prefetch(&queue_[2 * kAhead].key->name_size);
-            keys_.prefetch_line(hash_bytes(queue_[kAhead].key->name()));
+            KeyTraits::prefetch(queue_[2 * kAhead].key);
+            const Key& next = *queue_[kAhead].key;
+            keys_.prefetch_line(hash_bytes(next.name()));
+            if (next.increments) keel::prefetch(next.increments.get());
+            if (next.members) keel::prefetch(next.members.get());
         }
         Key* const key = queue_.front().key;
         memory_bytes_ -= key->memory_bytes();

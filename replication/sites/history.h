@@ -29,7 +29,7 @@ class CellHistory;
 
 // Overlaps the cache misses of several lookups in a table.
 void prefetch_keys(const auto& table, std::span<const Bytes> keys, auto hash_of) {
-    absl::InlinedVector<std::uint64_t, 16> hashes;
+    absl::InlinedVector<std::uint64_t, 64> hashes;
     for (const Bytes key : keys) table.prefetch_directory(hashes.emplace_back(hash_of(key)));
     for (const std::uint64_t hash : hashes) table.prefetch_line(hash);
     for (const std::uint64_t hash : hashes) table.prefetch_item(hash);
@@ -77,6 +77,7 @@ class History {
     struct KeyTraits {
         using Item = Key;
         static Bytes key(const Key* item);
+        static void prefetch(const Key* item);
     };
     struct Queued {
         Time time;  // when this is stable, the key is pruned

@@ -26,8 +26,12 @@ class WireWriter {
         out_.append(bytes, sizeof(T));
     }
     void varint(std::uint64_t value) {
-        for (; value >= 0x80; value >>= 7) byte(static_cast<std::uint8_t>(value | 0x80));
-        byte(static_cast<std::uint8_t>(value));
+        if (value < 0x80) return byte(static_cast<std::uint8_t>(value));
+        char bytes[10];
+        std::size_t size = 0;
+        for (; value >= 0x80; value >>= 7) bytes[size++] = static_cast<char>(value | 0x80);
+        bytes[size++] = static_cast<char>(value);
+        out_.append(bytes, size);
     }
     void zigzag(std::int64_t value) {
         varint(static_cast<std::uint64_t>(value) << 1 ^ static_cast<std::uint64_t>(value >> 63));

@@ -34,6 +34,8 @@ void Prefetcher::fetch(std::size_t count, bool has_collections, const Database& 
     const Entry* const sample = calls_[0]->entry;
     if (has_collections || (sample != nullptr && (!is_short_string(*sample) || is_in_large_expiry_index(*sample, db))))
         fetch_values(count, db);
+    if (on_fetch) [[unlikely]]
+        on_fetch({calls_.data(), count});
 }
 
 // An entry may be that of another key, of any type, or of another database. That only wastes a prefetch.

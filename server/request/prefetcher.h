@@ -7,6 +7,8 @@
 
 #include <array>
 #include <cstddef>
+#include <functional>
+#include <span>
 
 #include "datatypes/keyspace/keys_ahead.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -20,6 +22,9 @@ class Prefetcher {
     static constexpr std::size_t kMaxCalls = 64;
 
     explicit Prefetcher(Keyspace& keyspace) : keyspace_(keyspace) {}
+
+    // For a feature that keeps data of its own for each key. Usually empty.
+    std::function<void(std::span<Call* const>)> on_fetch;
 
     // Up to kMaxCalls resolved calls. No command may run between add() and fetch().
     class Batch {

@@ -50,6 +50,14 @@ Result<std::vector<std::string>> unnamed_members(const Keyspace& keyspace, const
 
 }  // namespace
 
+void WriteRecorder::prefetch(std::span<Call* const> calls) const {
+    absl::InlinedVector<Bytes, 64> keys;
+    for (const Call* const call : calls) {
+        if (rules_.of(*call->command).merge > Merge::nothing) keys.push_back(call->words[call->first_key_at]);
+    }
+    site_->history().prefetch(keys);
+}
+
 Status WriteRecorder::run(Context& cx, const Session& session, const Call& call, absl::FunctionRef<Status()> handler) {
     const bool is_request = client_ == nullptr;
     if (is_request) client_ = &session;

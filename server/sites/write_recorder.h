@@ -26,6 +26,8 @@ class WriteRecorder {
     WriteRecorder(const Dependencies& deps, LocalSite& site, const MergeRules& rules)
         : deps_(deps), site_(site), rules_(rules) {}
 
+    // The history of the keys of a batch.
+    void prefetch(std::span<Call* const> calls) const;
     Status run(Context& cx, const Session& session, const Call& call, absl::FunctionRef<Status()> handler);
 
   private:
