@@ -222,7 +222,10 @@ void History::clear_members(Key& key, bool has_all_cells, Data* data) {
 
 void History::drop_cells(Key& key) {
     constexpr std::size_t kFewCells = 64;
-    if (key.members && key.members->size() > kFewCells) retired_.push_back(std::move(key.members));
+    if (key.members && key.members->size() > kFewCells) {
+        retired_bytes_ += key.members->memory_bytes();
+        retired_.push_back(std::move(key.members));
+    }
     key.members.reset();
     key.increments.reset();
 }
@@ -250,8 +253,13 @@ bool History::can_prune() const { return !retired_.empty() || (!queue_.empty() &
 void History::prune(std::size_t budget) {
     while (budget > 0 && can_prune()) {
         if (!retired_.empty()) {
-            budget -= retired_.back()->drop_through(Stamp::end_of(kMaxTime), budget, ignore_cell);
-            if (retired_.back()->size() == 0) retired_.pop_back();
+            CellHistory& cells = *retired_.back();
+            retired_bytes_ -= cells.memory_bytes();
+            budget -= cells.drop_through(Stamp::end_of(kMaxTime), budget, ignore_cell);
+            if (cells.size() == 0)
+                retired_.pop_back();
+            else
+                retired_bytes_ += cells.memory_bytes();
             continue;
         }
         constexpr std::size_t kAhead = 4;

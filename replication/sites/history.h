@@ -71,6 +71,8 @@ class History {
     [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
     // An estimate, without what is only waiting to be freed.
     [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
+    // An estimate of that rest.
+    [[nodiscard]] std::size_t retired_bytes() const { return retired_bytes_; }
 
   private:
     struct Key;
@@ -99,6 +101,7 @@ class History {
     Time stable_ = 0;
     Time newest_ = 0;
     std::size_t memory_bytes_ = 0;  // the sum over `keys_`
+    std::size_t retired_bytes_ = 0;
 };
 
 }  // namespace keel::sites

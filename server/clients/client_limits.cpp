@@ -122,7 +122,6 @@ void ClientLimits::set_large_argument_bytes(Connection& connection, std::size_t 
 
 const OutputLimit& ClientLimits::output_limit(const Session& session) const {
     static constexpr OutputLimit kNoLimit;
-    if (session.paces_output) return kNoLimit;
     switch (session.client_class) {
         case ClientClass::replica: return kNoLimit;  // replicas share one limit (replication/replicas.h)
         case ClientClass::pubsub: return deps_.settings.clients.pubsub_output;
@@ -132,6 +131,7 @@ const OutputLimit& ClientLimits::output_limit(const Session& session) const {
 
 void ClientLimits::check_large_output(Session& session, std::size_t held) {
     recent_max_output_ = std::max(recent_max_output_, held);
+    held -= std::min(held, session.output_allowance);
     const OutputLimit& limit = output_limit(session);
     bool over = limit.hard_bytes != 0 && held >= limit.hard_bytes;
     // A client cannot read a reply that is still being built.

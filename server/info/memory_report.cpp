@@ -54,6 +54,7 @@ MemoryReport memory_report(const Server& server) {
     if (server.cluster) out.cluster_links = server.cluster->links().memory_bytes();
     const SiteReport site = site_report(server);
     out.site_journal = site.memory_bytes + site.history_bytes;
+    out.site_uncounted = site.uncounted_bytes;
     out.overhead = out.startup + out.clients_normal + out.clients_replica + out.log + out.backlog + out.stored_stream +
                    out.cluster_links + out.site_journal + out.read_views + server.keyspace.ages.reuse.memory_bytes();
     out.overhead -= std::min(sliced_bytes, out.read_views);

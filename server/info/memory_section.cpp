@@ -65,8 +65,8 @@ void write_scripts(const script::Scripting& scripting, MetricSink& out) {
 }
 
 void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, std::uint64_t tier_bytes, MetricSink& out) {
-    out.field("mem_not_counted_for_evict",
-              report.log + report.backlog + report.stored_stream + report.read_views + tier_bytes);
+    out.field("mem_not_counted_for_evict", report.log + report.backlog + report.stored_stream + report.read_views +
+                                               tier_bytes + report.site_uncounted);
     out.field("mem_replication_backlog", report.backlog);
     out.field("mem_total_replication_buffers", report.backlog);
     out.field("mem_replica_full_sync_buffer", report.stored_stream);

@@ -127,8 +127,8 @@ class Session : public Caller {
     std::uint64_t paced_until = 0;  // output up to here is sent in small slices; see output_end()
     bool is_slicing = false;            // Parked::blocked by its own sliced command, and so not gone when its input ends
     std::uint8_t precomputations = 0;   // that were started for its next request
-    bool paces_output = false;          // a stream to another site, of which one frame can exceed any output limit
     bool is_slot_export = false;        // describes the outgoing link of an atomic migration for CLIENT LIST
+    std::size_t output_allowance = 0;   // bytes beyond its output limit, for a frame to another site
     std::size_t transport_bytes = 0;    // what its TLS holds
     const SlotFilter* import_slots = nullptr;  // it is the source of an atomic migration of these slots
     InvalidationBacklog invalidations;

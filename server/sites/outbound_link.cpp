@@ -7,6 +7,15 @@
 
 namespace keel::sites {
 
+void write_frame(const Dependencies& deps, Session& client, Bytes frame) {
+    constexpr std::size_t kMarginBytes = std::size_t{64} << 10;  // the output is counted in whole allocations
+    client.output_allowance = client.output.memory_bytes() + 2 * frame.size() + kMarginBytes;
+    client.no_evict = true;
+    client.reply.bulk(frame);
+    client.last_used_ms = deps.keyspace.now();  // for `timeout`
+    deps.clients.wrote_to(client);
+}
+
 Session* OutboundLink::session() const {
     Session* const session = deps_.clients.find(session_id_);
     return session == nullptr || session->close_after_reply ? nullptr : session;
@@ -32,10 +41,7 @@ void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Byte
     }
     if (!sender_.has_more(durable)) read_ahead_.clear();
     keepalive_us_ = now_us + kKeepaliveUs;
-    Session& client = *session();
-    client.reply.bulk(frame.compressed());
-    client.last_used_ms = deps_.keyspace.now();  // for `timeout`
-    deps_.clients.wrote_to(client);
+    write_frame(deps_, *session(), frame.compressed());
 }
 
 void OutboundLink::end(Bytes code, Bytes cause) const {

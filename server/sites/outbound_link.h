@@ -14,6 +14,9 @@ class Session;
 
 namespace keel::sites {
 
+// A frame may exceed the client's output limit, so the caller waits until most of the earlier ones have been sent.
+void write_frame(const Dependencies& deps, Session& client, Bytes frame);
+
 class OutboundLink {
   public:
     OutboundLink(const Dependencies& deps, std::uint64_t session_id, const Greeting& receiver)

@@ -110,7 +110,6 @@ Status sitelink_follow(SiteService& service, Context& cx) {
     const Group& group = service.site()->group();
     const bool is_unknown = receiver.group == group.id() && group.find(receiver.site) == nullptr;
     KEEL_TRY(with_code(is_unknown ? kUnavailableCode : kRefusedCode, check_peer(group, receiver)));
-    session_of(cx).no_evict = session_of(cx).paces_output = true;
     links->add_outbound(session_of(cx), receiver);
     return {};
 }

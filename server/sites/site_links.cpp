@@ -67,6 +67,7 @@ void SiteLinks::send_frame(OutboundLink& link, JournalSpill& spill) {
         if (opposite->sender().continues(link.receiver())) link.skip(opposite->sender().vector);
         if (opposite->state() == LinkState::stopped) complaint = opposite->cause();
     }
+    if (deps_.append_log.refusal() != nullptr) complaint = "the other site cannot write its AOF";
     link.send_frame(site_, durable(), complaint, spill);
 }
 
@@ -89,13 +90,16 @@ const InboundLink* SiteLinks::inbound_from(const Member& member) const {
 }
 
 bool SiteLinks::is_catching_up() const {
+    return site_.journal().bytes() > deps_.settings.sites.journal_memory_bytes && !inbound_.empty() && are_all_up();
+}
+
+bool SiteLinks::are_all_up() const {
     const auto is_linked = [this](const Member& member) {
         const InboundLink* const link = inbound_from(member);
         return !member.is_active() || &member == &site_.group().self() ||
                (link != nullptr && link->state() == LinkState::up);
     };
-    return site_.journal().bytes() > deps_.settings.sites.journal_memory_bytes && !inbound_.empty() &&
-           std::ranges::all_of(site_.group().members(), is_linked);
+    return std::ranges::all_of(site_.group().members(), is_linked);
 }
 
 // A site that has not written yet may still be copying.

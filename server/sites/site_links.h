@@ -38,6 +38,8 @@ class SiteLinks {
     [[nodiscard]] std::int64_t next_send_us(std::int64_t now_us) const;
 
     [[nodiscard]] const JournalMark& durable() const { return durable_.mark(); }
+    // Of the inbound links.
+    [[nodiscard]] bool are_all_up() const;
     // All sites are connected, and a large journal is therefore about to be dropped.
     [[nodiscard]] bool is_catching_up() const;
     // The time up to which that site cannot lose the records of this one.

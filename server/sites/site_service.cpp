@@ -77,6 +77,16 @@ void SiteService::sample_growth() {
     history_growth_.sample(now_us, site_->history().memory_bytes());
 }
 
+std::uint64_t SiteService::uncounted_bytes() const {
+    constexpr std::int64_t kMaxLagMs = 10'000;  // an idle group lags by up to three heartbeats
+    if (!is_active()) return 0;
+    const sites::Group& group = site_->group();
+    const bool is_current =
+        links_ && links_->are_all_up() && sites::ms_of(group.newest()) - sites::ms_of(group.stable()) < kMaxLagMs;
+    const sites::History& history = site_->history();
+    return history.retired_bytes() + (is_current ? history.memory_bytes() + site_->journal().memory_bytes() : 0);
+}
+
 sites::SiteTasks& SiteService::tasks() {
     if (!tasks_) tasks_ = std::make_unique<sites::SiteTasks>(deps_);
     return *tasks_;

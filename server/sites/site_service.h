@@ -44,6 +44,8 @@ class SiteService {
     [[nodiscard]] std::optional<std::int64_t> seconds_until_full() const;
     // A periodic task, for that estimate.
     void sample_growth();
+    // The journal and the history while all sites keep up. They are about to be freed, so no key is evicted for them.
+    [[nodiscard]] std::uint64_t uncounted_bytes() const;
 
     [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
     // False if the next two need not be called.

@@ -155,8 +155,7 @@ Result<Progress> CopySender::send_frame(Session& client, std::int64_t now_us) {
     read_timeout_us_ = kNeverUs;
     const std::string frame = frames_->pop();
     if (frame.empty()) return written_ && snapshot_id_ == 0 ? Progress::done : Progress::waits;
-    client.reply.bulk(frame);
-    deps_.clients.wrote_to(client);
+    write_frame(deps_, client, frame);
     return Progress::continues;
 }
 
@@ -211,7 +210,6 @@ Status sitelink_admit(SiteService& service, Context& cx) {
 Status sitelink_copy(SiteService& service, Context& cx) {
     KEEL_TRY(const SiteId id, parse_last_site_id(cx.args));
     KEEL_TRY(with_code(kUnavailableCode, service.working_links()));
-    session_of(cx).no_evict = session_of(cx).paces_output = true;
     return service.tasks().start(cx, TaskKind::for_site, std::make_unique<CopySender>(service, id));
 }
 

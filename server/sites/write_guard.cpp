@@ -68,6 +68,8 @@ Status WriteGuard::check_step(const Footprint::Step& step, bool must_finish) con
             continue;
         if (site_->is_joining()) return kIncompleteCopy;
         if (may_write && !only_reads(*step.call->command, position)) return check_write(*step.call, must_finish);
+        // As at maxmemory, a script whose flags allow writes does not start.
+        if (has(step.flags, Flag::runs_script) && has(step.flags, Flag::write) && !must_finish) return check_capacity();
     }
     return {};
 }

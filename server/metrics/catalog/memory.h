@@ -70,8 +70,8 @@ inline constexpr Metric kMemory[] = {
     gauge("mem_clients_normal_unshared", "keel_mem_clients_normal_unshared_bytes"),
     describe("AOF data held in memory until it is durable"),
     gauge("mem_aof_buffer", "redis_mem_aof_buffer_bytes"),
-    describe(
-        "`site_journal_memory_bytes` plus `site_journal_keys_bytes`. It is overhead, and counts toward `maxmemory`"),
+    describe("`site_journal_memory_bytes` plus `site_journal_keys_bytes`. It is overhead, and counts toward "
+             "`maxmemory` while a link is not up or a site lags"),
     info_only("mem_site_journal"),
     describe("The backlog, which all replicas share. Both have the same value"),
     gauge("mem_replication_backlog", "redis_mem_replication_backlog_bytes"),
@@ -80,6 +80,7 @@ inline constexpr Metric kMemory[] = {
     gauge("mem_replica_full_sync_buffer", "keel_mem_replica_full_sync_buffer_bytes"),
     describe("The sum of the AOF buffer, the backlog, the full resync buffer, the buffer of a forkless snapshot, "
              "the buffers of the tier, deleted data that a snapshot or a sliced command still reads, "
+             "the site journal while all sites keep up, "
              "and the scratch space and unfinished replies of sliced commands"),
     gauge("mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes"),
     describe("Buffers of the cluster bus"),

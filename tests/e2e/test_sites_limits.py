@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Sites at the limits of memory, output buffers, the disk and the size of a group."""
+import resource
+
+import pytest
+
+from keel import keel_only, wait_for
+from levels import code
+from site_harness import form_group
+
+pytestmark = keel_only
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+def test_a_range_removal_neither_evicts_nor_refuses_local_keys(start, policy):
+    eu, _ = group = form_group(start, config={"maxmemory-policy": policy})
+    for batch in range(10):
+        eu("EVAL", "for i = 1, 10000 do redis.call('ZADD', KEYS[1], i, ARGV[1] .. ':' .. i) end", 1, "s:z", batch)
+    group.wait_until_stable()
+    for site in group:
+        site.c.pipeline(["SET", "local:%d" % i, "x" * 1000] for i in range(2000))
+        wait_for(lambda: int(site.server.info("memory")["used_memory"]) < 14 << 20)
+        site.run("CONFIG SET maxmemory 16mb")
+    assert eu.c.pipeline([["ZREMRANGEBYSCORE", "s:z", 0, 9999], ["SET", "local", 1]]) == [99_990, "OK"]
+
+    def has_settled(site):
+        assert site("SET", "local", 2) == "OK"
+        return site("ZCARD", "s:z") == 10 and site.info()["journal_keys"] == 0
+
+    wait_for(lambda: all([has_settled(site) for site in group]))
+    assert [site("DBSIZE") for site in group] == [2002, 2002]
+
+
+def test_a_full_journal_refuses_a_script_that_declares_writes(start):
+    eu, _ = group = form_group(start, config={"site-journal-size": "500kb"})
+    group.partition()
+    eu("SET", "s:large", "x" * 600_000)
+    writer = "#!lua\nredis.call('INCR', 'calls') return redis.call('INCR', KEYS[1])"
+    assert code(eu("EVAL", writer, 1, "s:n")) == "SITEFULL" and eu("EXISTS", "calls") == 0
+    assert eu("EVAL", writer, 1, "local") == 1
+    for header in "", "#!lua flags=no-writes\n":
+        assert eu("EVAL", header + "return redis.call('STRLEN', KEYS[1])", 1, "s:large") == 600_000
+
+
+def test_a_failed_copy_does_not_lift_the_output_limit(start):
+    eu, _ = form_group(start, config={"client-output-buffer-limit": "normal 1mb 0 0"})
+    eu("SET", "large", "x" * 500_000)
+    with eu.server.client() as c:
+        assert "no site with this id" in c("SITELINK", "COPY", 1)
+        c.send("MGET", *["large"] * 40)
+        wait_for(lambda: eu.server.info("stats")["client_output_buffer_limit_disconnections"] == "1")
+
+
+def test_both_sites_report_an_aof_that_cannot_be_written(start):
+    eu, us = group = form_group(start)
+    resource.prlimit(us.server.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+    eu.run("INCR s:n")
+    us.wait_link(eu, "stopped", "this site cannot write its AOF")
+    eu.wait_link(us, "stopped", "the other site cannot write its AOF")
+    resource.prlimit(us.server.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+    group.wait_links()
+    assert group.converge()[b"s:n"].value == b"1"
+
+
+def test_links_are_compressed(start):
+    eu, us = group = form_group(start)
+    eu.c.pipeline(["SET", "s:%d" % i, "x" * 10_000] for i in range(200))
+    assert len(group.converge()) == 200
+    assert 0 < us.wait_link(eu)["received_bytes"] < 200_000
+
+
+def test_eight_sites_converge(start):
+    group = form_group(start, 8)
+    with group.partitioned():
+        for site in group:
+            site.run("INCR s:n; SADD s:names " + site.name)
+    keys = group.converge()
+    assert keys[b"s:n"].value == b"8" and len(keys[b"s:names"].value) == 8
