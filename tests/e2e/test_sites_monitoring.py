@@ -51,7 +51,7 @@ def test_a_partition_is_reported_by_the_primary_until_it_heals(start):
         assert samples['keel_site_lag_seconds{peer="us"}'] > 0 and samples["keel_site_stable_age_seconds"] > 0
         assert samples["keel_site_journal_bytes"] > 1_000_000 and samples["keel_site_journal_keys"] == 10
         info = eu.server.info()
-        assert info["mem_site_journal"] == info["site_journal_memory_bytes"] + info["site_journal_keys_bytes"]
+        assert int(info["mem_site_journal"]) == int(info["site_journal_memory_bytes"]) + int(info["site_journal_keys_bytes"])
 
         assert eu("CONFIG", "SET", "site-journal-size", "500kb") == "OK" and eu("SET", "s:0", 1).code == "SITEFULL"
         assert eu.info()["journal_full_seconds"] == 0 and site_problems(eu.server) == {"link_down", "journal_full"}
