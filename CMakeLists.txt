@@ -235,7 +235,7 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       if(KEEL_SANITIZE MATCHES "thread")
         target_compile_definitions(keel_persistence PRIVATE KEEL_THREAD_SANITIZED)
       endif()
-      target_link_libraries(keel_persistence PRIVATE PkgConfig::ZSTD PkgConfig::URING)
+      target_link_libraries(keel_persistence PRIVATE OpenSSL::Crypto PkgConfig::ZSTD PkgConfig::URING)
     endif()
     if(folder STREQUAL "replication")
       target_link_libraries(keel_replication PRIVATE PkgConfig::ZSTD)

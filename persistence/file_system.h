@@ -59,6 +59,8 @@ class ReadFile {
     // The next read() begins at this offset.
     [[nodiscard]] virtual Status seek(std::uint64_t offset) = 0;
     [[nodiscard]] virtual Result<std::uint64_t> size() = 0;
+    // Bytes on disk after size() that cannot be read: an incomplete append to an encrypted file.
+    [[nodiscard]] virtual std::uint64_t torn_bytes() const { return 0; }
     [[nodiscard]] virtual const std::string& path() const = 0;
 };
 
@@ -86,6 +88,8 @@ class FileSystem {
     [[nodiscard]] virtual Result<std::uint64_t> size(const std::string& path) = 0;
     // Whether something of that name is there. An error when that cannot be told (no permission on the way).
     [[nodiscard]] virtual Result<bool> exists(const std::string& path) = 0;
+    // The same files as they are on disk, without encryption and decryption.
+    [[nodiscard]] virtual FileSystem& underlying() { return *this; }
 };
 
 // ---- made of the above
@@ -113,5 +117,12 @@ class FileSystem {
 [[nodiscard]] Error io_error(Bytes tried, Bytes path, int number);
 // The system's words in it: "No space left on device".
 [[nodiscard]] Bytes io_reason(const Error& error);
+
+// The io_reason() of two errors of encrypted files.
+inline constexpr Bytes kCorruptionReason = "the encrypted data is corrupt or was modified";
+inline constexpr Bytes kMissingKeyReason =
+    "the key is missing. Name a key file that contains it with encryption-key-file, or with --key-file for a tool";
+[[nodiscard]] inline bool is_corruption(const Error& error) { return io_reason(error) == kCorruptionReason; }
+[[nodiscard]] inline bool is_missing_key(const Error& error) { return io_reason(error) == kMissingKeyReason; }
 
 }  // namespace keel

@@ -165,7 +165,7 @@ Result<std::optional<ObjectKey>> select_key(const KeyRing& keys, Bytes preamble)
         return std::optional<ObjectKey>{};
     }
     if (keys.empty()) return Error{"is encrypted: give its key with --key-file"};
-    for (const KeyRing::Key& master : keys.keys()) {
+    for (const encryption::Key& master : keys.keys()) {
         const ObjectKey key = ObjectKey::derive(master, preamble.substr(kSaltAt, kSaltBytes));
         if (key.check == load_le<std::uint64_t>(&preamble[kKeyCheckAt])) return std::optional{key};
     }

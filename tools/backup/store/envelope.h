@@ -7,10 +7,12 @@
 #include <string>
 #include <variant>
 
+#include "persistence/encryption/key_ring.h"
 #include "persistence/temp_file.h"
-#include "tools/backup/store/key_ring.h"
 
 namespace keel::backup {
+
+using encryption::KeyRing;
 
 inline constexpr std::size_t kMaxHeaderBytes = 128 * 1024;
 

@@ -8,28 +8,24 @@
 // the object's context instead of a previous tag.
 #pragma once
 
-#include <openssl/evp.h>
-
-#include <array>
-#include <memory>
 #include <optional>
 #include <string>
 
-#include "tools/backup/store/key_ring.h"
+#include "persistence/encryption/cipher.h"
 
 namespace keel::backup {
 
 // What HKDF derives from a key of the key file and an object's salt.
 struct ObjectKey {
-    [[nodiscard]] static ObjectKey derive(const KeyRing::Key& master, Bytes salt);
+    [[nodiscard]] static ObjectKey derive(const encryption::Key& master, Bytes salt);
 
-    KeyRing::Key key;
+    encryption::Key key;
     std::uint64_t check;  // stored in the object, to distinguish a wrong key from corruption
 };
 
 class RecordCipher {
   public:
-    static constexpr std::size_t kTagBytes = 16;
+    static constexpr std::size_t kTagBytes = encryption::kTagBytes;
 
     RecordCipher(const std::optional<ObjectKey>& key, std::string context);
 
@@ -39,15 +35,13 @@ class RecordCipher {
     [[nodiscard]] bool unprotect(std::string& record, bool last);
 
   private:
-    using Nonce = std::array<unsigned char, 12>;
+    using Nonce = encryption::Nonce;
 
     [[nodiscard]] Nonce next_nonce(bool last);
     [[nodiscard]] std::string checksum(const Nonce& nonce, Bytes data) const;
     [[nodiscard]] std::string encrypt(const Nonce& nonce, std::string& data);
-    [[nodiscard]] bool decrypt(const Nonce& nonce, std::string& data, std::string& tag);
-    void transform(std::string& data);
 
-    std::unique_ptr<EVP_CIPHER_CTX, decltype(&EVP_CIPHER_CTX_free)> gcm_{nullptr, EVP_CIPHER_CTX_free};
+    std::optional<encryption::Cipher> gcm_;
     std::string previous_;
     std::uint64_t number_ = 0;
 };
