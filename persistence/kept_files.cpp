@@ -52,6 +52,7 @@ Result<std::string> copy_end(FileSystem& files, const std::string& path, std::ui
     if (copied) copied = files.sync_folder(folder_of(path));
     if (!copied) {
         static_cast<void>(files.remove(name));
+        if (is_corruption(copied.error())) return copy_end(files.underlying(), path, 0, word);
         return std::move(copied).error();
     }
     return name;

@@ -23,6 +23,7 @@ namespace keel {
 [[nodiscard]] Result<std::string> add_name(FileSystem& files, const std::string& path, Bytes word);
 
 // Copies what stands in the file from `offset` on to a new file, "<path>.<word>", which is returned; it is on the disk.
+// If that part cannot be decrypted, it copies the whole file as it is.
 [[nodiscard]] Result<std::string> copy_end(FileSystem& files, const std::string& path, std::uint64_t offset,
                                            Bytes word);
 

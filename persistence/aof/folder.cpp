@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "persistence/encryption/encrypted_file_system.h"
 #include "persistence/task_id.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
@@ -46,7 +47,8 @@ Result<Manifest> Folder::load() const {
 
 Status Folder::save(const Manifest& manifest) const {
     KEEL_TRY(files_->make_folder(folder_));
-    KEEL_TRY(replace_file(*files_, manifest_path(), path_of("temp-" + name_ + ".manifest"), manifest.sealed_text()));
+    KEEL_TRY(replace_file(files_->underlying(), manifest_path(), path_of("temp-" + name_ + ".manifest"),
+                          manifest.sealed_text()));
     // The folder itself may be new.
     return files_->sync_folder(dir_.empty() ? "." : dir_);
 }
@@ -61,7 +63,7 @@ Status Folder::note_snapshot(const KnownSnapshot& snapshot) const {
 Status Folder::cover_snapshot(std::uint64_t fingerprint) const {
     const std::string before = read_file(*files_, covered_path(), kMostCoveredBytes).value_or(std::string{});
     const std::string last = before.substr(before.size() - std::min(before.size(), kCoveredLine));
-    return replace_file(*files_, covered_path(), path_of("temp-" + name_ + ".snapshots"),
+    return replace_file(files_->underlying(), covered_path(), path_of("temp-" + name_ + ".snapshots"),
                         fmt::format("{}{:016x}\n", last, fingerprint));
 }
 
@@ -129,7 +131,7 @@ Status Folder::remove_unlisted(const Manifest& manifest) const {
         if (std::any_of(listed.begin(), listed.end(), [&](const LogFile& file) { return file.name == name; })) continue;
         bool left_over = is_file_of(name_, name, ".base.rdb") || is_file_of(name_, name, ".base.aof");
         if (is_file_of(name_, name, ".incr.aof")) {
-            KEEL_TRY(const std::uint64_t size, files_->size(path_of(name)));
+            KEEL_TRY(const std::uint64_t size, files_->underlying().size(path_of(name)));
             left_over = size == 0;
         }
         if (!left_over) continue;
@@ -144,7 +146,8 @@ void Folder::remove_temporaries() const {
     if (!names) return;
     for (const std::string& name : *names) {
         const bool ours = name.starts_with(kRewritePrefix) || name == "temp-" + name_ + ".incr" ||
-                          name == "temp-" + name_ + ".manifest" || name == "temp-" + name_ + ".snapshots";
+                          name == "temp-" + name_ + ".manifest" || name == "temp-" + name_ + ".snapshots" ||
+                          name.starts_with(std::string{encryption::kTruncationPrefix} + name_);
         if (ours) static_cast<void>(files_->remove(path_of(name)));
     }
 }
@@ -161,7 +164,7 @@ Status Folder::refuse_orphans() const {
         if (base && begun) continue;
         if (!base) {
             if (!is_file_of(name_, name, ".incr.aof")) continue;
-            KEEL_TRY(const std::uint64_t size, files_->size(path_of(name)));
+            KEEL_TRY(const std::uint64_t size, files_->underlying().size(path_of(name)));
             if (size == 0) continue;
         }
         const std::string missing = has_manifest

@@ -10,7 +10,7 @@
 // Always true:
 //   1. A file is listed in the manifest only after it is there; it is removed only after the manifest on the disk no
 //      longer needs it. So a crash between any two steps leaves a folder that loads.
-//   2. The manifest is replaced as a whole (replace_file), never changed in place.
+//   2. The manifest is replaced as a whole (replace_file), never changed in place. It is not encrypted.
 //   3. Where there is no manifest yet, one that lists nothing, with our checksum, is there before the first file.
 //      Whatever lies in a folder without a manifest, or beside one that was edited and lists nothing, is of a log that
 //      lost it.

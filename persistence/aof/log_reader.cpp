@@ -66,7 +66,9 @@ Status LogReader::leave_out_zeros() {
         piece.resize(std::min<std::uint64_t>(size_ - base_, kZeroWindow));
         KEEL_TRY(file_->seek(size_ - piece.size()));
         for (std::size_t filled = 0; filled < piece.size();) {
-            KEEL_TRY(const std::size_t got, file_->read(std::span{piece}.subspan(filled)));
+            auto read = file_->read(std::span{piece}.subspan(filled));
+            if (!read && is_corruption(read.error())) return file_->seek(base_);  // refill() reports it
+            KEEL_TRY(const std::size_t got, std::move(read));
             if (got == 0) return Error{fmt::format("Can't read {}: it became shorter", file_->path())};
             filled += got;
         }
@@ -74,7 +76,7 @@ Status LogReader::leave_out_zeros() {
         size_ -= piece.size() - (last == std::string::npos ? 0 : last + 1);
         if (last != std::string::npos) break;
     }
-    zeros_ = whole - size_;
+    zeros_ = whole - size_ + file_->torn_bytes();
     return file_->seek(base_);
 }
 
@@ -129,6 +131,10 @@ LogReader::Found LogReader::end_of_file() {
     if (in_transaction_) {
         found_at_ = good_;
         return bad(Found::truncated, "the file ends within a transaction");
+    }
+    if (file_->torn_bytes() > 0) {
+        good_ = here();  // keeps annotations: truncating within a write would copy the file
+        return bad(Found::truncated, "the file ends within an encrypted write");
     }
     if (zeros_ > 0) return bad(Found::truncated, fmt::format("the file ends with {} zero bytes", zeros_));
     if (kind_ == Kind::base && ours_ && !ended_ && !renews_)
@@ -304,7 +310,8 @@ void LogReader::refill() {
     const std::uint64_t most = std::min<std::uint64_t>(room_ - end_, size_ - (base_ + end_));
     auto got = file_->read({window_.get() + end_, static_cast<std::size_t>(most)});
     if (!got) {
-        bad(Found::failed, std::string{got.error().text()});
+        if (is_corruption(got.error())) corruption_ = got.error();
+        bad(corruption_ ? Found::bad_format : Found::failed, std::string{got.error().text()});
         return;
     }
     end_ += *got;
@@ -316,7 +323,7 @@ void LogReader::refill() {
 LogReader::Found LogReader::bad(Found what, std::string reason) {
     bad_ = what == Found::bad_format && seal_follows() ? Found::damaged : what;
     bad_form_ = what == Found::bad_format;
-    reason_ = std::move(reason);
+    reason_ = corruption_ ? std::string{corruption_->text()} : std::move(reason);
     if (bad_ == Found::truncated) {
         finish_copy(bad_);
         if (!copy_status_) {
@@ -328,8 +335,9 @@ LogReader::Found LogReader::bad(Found what, std::string reason) {
 }
 
 // Whether a whole seal line that says of itself that it stands where it does follows at or behind found_at_. Only a
-// file that is cut off asks.
+// file that is cut off asks. A corrupt record of an encrypted file counts as one.
 bool LogReader::seal_follows() {
+    if (corruption_) return true;
     if (!file_->seek(found_at_)) return false;
     std::string piece;
     std::uint64_t begin = found_at_;
@@ -346,7 +354,8 @@ bool LogReader::seal_follows() {
                 if (line.starts_with(claim) && line.substr(0, kMostSeal).find("\r\n") != Bytes::npos) return true;
             }
         }
-        if (!got || *got == 0) return false;
+        if (!got && is_corruption(got.error())) corruption_ = got.error();
+        if (!got || *got == 0) return corruption_.has_value();
         // A line that this piece cuts is looked at again.
         const std::size_t drop = size - std::min(size, kMostSeal);
         piece.erase(0, drop);

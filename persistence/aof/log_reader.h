@@ -25,6 +25,7 @@
 //   5. Zeros at the end of the file are no part of it: a file system leaves them after a loss of power, where the size
 //      got to the disk and the bytes did not. A file that ends with zeros is `truncated`, too.
 //   6. Memory is bounded by twice the longest command, and a length by the bytes that the file has left.
+//   7. The torn tail of an encrypted file counts as zeros. A record that fails authentication makes it `damaged`.
 //
 // Not here: which file is next, and running the commands (persistence/aof/replay.h).
 #pragma once
@@ -81,6 +82,8 @@ class LogReader {
     [[nodiscard]] std::uint64_t zeros() const { return zeros_; }
     // Found::damaged because of a bad form: no checksum was wrong up to there.
     [[nodiscard]] bool bad_form() const { return bad_form_; }
+    // Found::damaged because of an encrypted record. bad_form() is true as well: all before position() is authentic.
+    [[nodiscard]] bool has_corrupt_record() const { return corruption_.has_value(); }
     // Where the last seal that was right ends; 0: there was none.
     [[nodiscard]] std::uint64_t sealed() const { return sealed_; }
     [[nodiscard]] std::uint64_t seals() const { return seals_; }
@@ -166,6 +169,7 @@ class LogReader {
     AppendFile* copy_ = nullptr;
     std::string copied_;  // to be written there
     Status copy_status_;
+    std::optional<Error> corruption_;
     PlaceReader places_;
     std::optional<std::int64_t> timestamp_;
     std::uint64_t timestamp_at_ = 0;

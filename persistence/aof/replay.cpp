@@ -212,6 +212,12 @@ Status Replay::end_of_file(LogReader::Found found) {
             return Error{
                 fmt::format("Unrecoverable error reading the append only file {}: {}", file(), reader_->reason())};
         case Found::damaged:
+            if (reader_->has_corrupt_record()) {
+                return Error{fmt::format(
+                    "The append only file {} is damaged: {} (good up to offset {}). Restore it, or run: {} --key-file "
+                    "FILE --fix {}. That truncates the last file at the corruption, and keeps a copy",
+                    file(), reader_->reason(), reader_->good(), kCheckTool, folder_.manifest_path())};
+            }
             return Error{fmt::format(
                 "The append only file {} is damaged: {} (at offset {}; good and sealed up to offset {}). {}", file(),
                 reader_->reason(), reader_->position(), reader_->sealed(), way_out())};
@@ -272,7 +278,7 @@ Status Replay::cut() {
 Result<bool> Replay::nothing_follows() const {
     if (is_base() && files_.size() > 1) return false;
     for (std::size_t i = index_ + 1; i < files_.size(); ++i) {
-        KEEL_TRY(const std::uint64_t size, folder_.files().size(folder_.path_of(files_[i].name)));
+        KEEL_TRY(const std::uint64_t size, folder_.files().underlying().size(folder_.path_of(files_[i].name)));
         if (size > 0) return false;
     }
     return true;

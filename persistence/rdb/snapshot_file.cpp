@@ -32,7 +32,7 @@ constexpr Bytes kEnding = ".rdb";
 // A process that has ended and waits for its parent to notice (a zombie) has its number still.
 bool runs(FileSystem& files, pid_t pid) {
     if (::kill(pid, 0) != 0 && errno != EPERM) return false;
-    const auto file = files.open_read(fmt::format("/proc/{}/stat", pid));
+    const auto file = files.underlying().open_read(fmt::format("/proc/{}/stat", pid));
     std::string text(512, '\0');
     const auto got = file ? (*file)->read(text) : Result<std::size_t>{0};
     text.resize(got ? *got : 0);
@@ -116,6 +116,11 @@ static bool is_whole(FileSystem& files, const std::string& path) {
     return size > kEnd && (*file)->seek(size - kEnd) && (*file)->read({&mark, 1}).value_or(0) == 1 && mark == kEndMark;
 }
 
+static bool lacks_key(FileSystem& files, const std::string& path) {
+    const auto file = files.open_read(path);
+    return !file && is_missing_key(file.error());
+}
+
 void remove_left_over_snapshots(FileSystem& files, const std::string& snapshot) {
     constexpr std::int64_t kMostPid = 1 << 22;  // proc(5), pid_max; larger numbers are dates, perhaps, of a backup
     const std::string folder = folder_of(snapshot);
@@ -135,6 +140,10 @@ void remove_left_over_snapshots(FileSystem& files, const std::string& snapshot) 
         // In a container numbers are few: that of an earlier life may be ours.
         if (!of_orphan && *pid != getpid() && runs(files, static_cast<pid_t>(*pid))) continue;
         if (FileLock::held_alone(path)) continue;  // by a process of another container
+        if (!of_orphan && !received && lacks_key(files, path)) {
+            log_notice("Keeping {}: it may be a complete snapshot, and its encryption key is missing", path);
+            continue;
+        }
         if (!of_orphan && !received && is_whole(files, path)) {
             log_notice("{} looks like a file that a save left, but is a whole snapshot: it stays", path);
             continue;
