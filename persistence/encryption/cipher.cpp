@@ -59,11 +59,13 @@ EVP_CIPHER_CTX* as_gcm(void* context) { return static_cast<EVP_CIPHER_CTX*>(cont
 
 // Without `out`, the input is associated data.
 void update_gcm(EVP_CIPHER_CTX* gcm, Bytes in, char* out) {
-    if (in.empty()) return;
-    KEEL_CHECK(in.size() <= INT_MAX);
-    int size = 0;
-    check_openssl(
-        EVP_CipherUpdate(gcm, reinterpret_cast<unsigned char*>(out), &size, octets(in), static_cast<int>(in.size())));
+    constexpr std::size_t kMaxStepBytes = 1 << 30;  // OpenSSL counts in int
+    for (std::size_t done = 0; done < in.size(); done += kMaxStepBytes) {
+        const Bytes step = in.substr(done, kMaxStepBytes);
+        auto* const to = out != nullptr ? reinterpret_cast<unsigned char*>(out + done) : nullptr;
+        int size = 0;
+        check_openssl(EVP_CipherUpdate(gcm, to, &size, octets(step), static_cast<int>(step.size())));
+    }
 }
 
 bool finish_gcm(EVP_CIPHER_CTX* gcm) {

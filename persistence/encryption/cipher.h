@@ -25,7 +25,7 @@ void fill_random(std::span<unsigned char> out);
 void derive_bytes(const Key& master, Bytes salt, Bytes info, std::span<unsigned char> out);
 
 // For one thread at a time. The caller never encrypts twice with the same key and nonce.
-// `out` has the size of the input, which is below 2 GiB, and is either the input itself or does not overlap it.
+// `out` has the size of the input, which is at most 63 GiB, and is either the input itself or does not overlap it.
 class Cipher {
   public:
     explicit Cipher(const Key& key);

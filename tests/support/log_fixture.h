@@ -123,7 +123,7 @@ inline Loaded load_log(FileSystem& disk, bool load_truncated = true, const std::
 
 // One life of a server that logs; the disk outlives it.
 struct LogLife {
-    explicit LogLife(FakeDisk& on, Aof::Fsync fsync) : disk(on) { settings.fsync = fsync; }
+    explicit LogLife(FileSystem& on, Aof::Fsync fsync) : disk(on) { settings.fsync = fsync; }
 
     Status open() {
         const Loaded before = load_log(disk);
@@ -145,7 +145,7 @@ struct LogLife {
         }
     }
 
-    FakeDisk& disk;
+    FileSystem& disk;
     Aof settings;
     ManualHelper helper;
     NotedDurability durability;

@@ -8,6 +8,7 @@
 #include <random>
 
 #include "conf/settings/aof.h"
+#include "tests/support/encrypted_disk.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/quiet_log.h"
 
@@ -22,13 +23,16 @@ enum class Crash { none, kill, power };
 // A server's life: random writes, turns, a helper that is late, now and then a new segment. Notes what it promised.
 class Story {
   public:
-    Story(FakeDisk& disk, Fsync fsync, std::uint64_t seed)
-        : disk_(disk), life_(disk, fsync), random_(seed), most_turn_ms_(seed % 3 == 0 ? 3000 : 300) {}
+    Story(EncryptedDisk& store, Fsync fsync, std::uint64_t seed)
+        : store_(store), life_(store.files, fsync), random_(seed), most_turn_ms_(seed % 3 == 0 ? 3000 : 300) {}
 
     Status open() { return life_.open(); }
 
     void play(int steps) {
-        for (int i = 0; i < steps; ++i) step();
+        for (int i = 1; i <= steps; ++i) {
+            step();
+            if (i % 30 == 0) store_.maybe_rotate();
+        }
     }
     // The disk is well again: everything gets to it.
     void settle() {
@@ -39,7 +43,7 @@ class Story {
     }
     void die(Crash crash) {
         life_.helper.forget();
-        if (crash == Crash::power) disk_.power_loss();
+        if (crash == Crash::power) store_.disk.power_loss();
     }
 
     // How many commands must be there after what happened.
@@ -88,7 +92,7 @@ class Story {
         return static_cast<std::size_t>(std::upper_bound(ends_.begin(), ends_.end(), offset) - ends_.begin());
     }
 
-    FakeDisk& disk_;
+    EncryptedDisk& store_;
     LogLife life_;
     std::mt19937_64 random_;
     std::uint64_t most_turn_ms_;
@@ -115,12 +119,13 @@ constexpr Fault kFaults[] = {
 };
 
 // One life with one fault and one end; what is on the disk after is checked.
-void one_story(Fsync fsync, const Fault& fault, std::uint64_t nth, Crash crash, std::uint64_t seed) {
+void one_story(Encryption mode, Fsync fsync, const Fault& fault, std::uint64_t nth, Crash crash, std::uint64_t seed) {
     INFO("policy " << static_cast<int>(fsync) << " fault " << (fault.kind ? static_cast<int>(*fault.kind) : -1) << " x"
                    << fault.times << " nth " << nth << " crash " << static_cast<int>(crash) << " seed " << seed);
-    FakeDisk disk{seed};
+    EncryptedDisk store{mode, seed};
+    FakeDisk& disk = store.disk;
     if (nth % 5 == 0) disk.shorten(nth % 17 + 1, nth % 60 + 1);
-    Story story{disk, fsync, seed};
+    Story story{store, fsync, seed};
     disk.fail(fault.kind, nth, fault.number, fault.times);
     std::size_t promised = 0;
     const bool opened = story.open().has_value();
@@ -142,20 +147,20 @@ void one_story(Fsync fsync, const Fault& fault, std::uint64_t nth, Crash crash, 
     }
     disk.heal();
     story.die(crash == Crash::none ? Crash::power : crash);
-    Loaded after = load_log(disk);
+    Loaded after = load_log(store.files);
     REQUIRE(after.error == "");
     std::erase(after.commands, "SELECT 0");  // a file that a recovery began
     CHECK(is_prefix(after.commands, story.commands()));
     CHECK(after.commands.size() >= promised);
     // And a server that starts with it goes on.
-    LogLife next{disk, fsync};
+    LogLife next{store.files, fsync};
     REQUIRE(next.open());
     next.set("next", "life");
     next.turn(1500);
     next.helper.run_all();
     Strings expected = after.commands;
     expected.emplace_back("SET next life");
-    Loaded last = load_log(disk);
+    Loaded last = load_log(store.files);
     std::erase(last.commands, "SELECT 0");
     CHECK(last.commands == expected);
 }
@@ -164,12 +169,14 @@ void one_story(Fsync fsync, const Fault& fault, std::uint64_t nth, Crash crash, 
 
 TEST_CASE("log faults: whatever call fails and wherever power is lost, what was promised is there") {
     const QuietLog quiet;
+    const Encryption mode = GENERATE(Encryption::off, Encryption::on, Encryption::rotating);
+    CAPTURE(mode);
     std::uint64_t seed = 0;
     for (const Fsync fsync : {Fsync::always, Fsync::everysec, Fsync::no}) {
         for (const Fault& fault : kFaults) {
             for (std::uint64_t nth = 1; nth < 60; nth += nth < 20 ? 1 : 3) {
                 for (const Crash crash : {Crash::none, Crash::kill, Crash::power})
-                    one_story(fsync, fault, nth, crash, ++seed);
+                    one_story(mode, fsync, fault, nth, crash, ++seed);
             }
         }
     }
@@ -177,9 +184,10 @@ TEST_CASE("log faults: whatever call fails and wherever power is lost, what was 
 
 TEST_CASE("log faults: everysec loses at most the last second to a loss of power") {
     const QuietLog quiet;
+    const Encryption mode = GENERATE(Encryption::off, Encryption::on);
     for (std::uint64_t seed = 1; seed < 300; ++seed) {
-        FakeDisk disk{seed};
-        LogLife life{disk, Fsync::everysec};
+        EncryptedDisk store{mode, seed};
+        LogLife life{store.files, Fsync::everysec};
         REQUIRE(life.open());
         std::mt19937_64 random{seed};
         std::vector<std::int64_t> times;
@@ -190,8 +198,8 @@ TEST_CASE("log faults: everysec loses at most the last second to a loss of power
             life.turn(static_cast<std::int64_t>(random() % 50));
             life.helper.run_all();
         }
-        disk.power_loss();
-        const Loaded after = load_log(disk);
+        store.disk.power_loss();
+        const Loaded after = load_log(store.files);
         REQUIRE(after.error == "");
         for (std::size_t i = after.commands.size(); i < times.size(); ++i) CHECK(life.now_ms - times[i] <= 1050);
     }

@@ -8,6 +8,7 @@
 #include <random>
 
 #include "conf/settings/aof.h"
+#include "tests/support/encrypted_disk.h"
 #include "tests/support/log_fixture.h"
 #include "tests/support/quiet_log.h"
 
@@ -41,7 +42,7 @@ class FakeChild final : public aof::Child {
 
 // A server whose data are keys with a count: every command is INCR, so one too many or too few shows.
 struct Counting {
-    explicit Counting(FakeDisk& on, Fsync fsync = Fsync::always) : life(on, fsync) {
+    explicit Counting(FileSystem& on, Fsync fsync = Fsync::always) : life(on, fsync) {
         life.settings.enabled = true;
         life.settings.rdb_preamble = false;
     }
@@ -152,6 +153,8 @@ TEST_CASE("rewrite: a base that lost its end at a seal is refused") {
 
 TEST_CASE("rewrite: whatever call fails and wherever power is lost, nothing is lost and nothing counted twice") {
     const QuietLog quiet;
+    const Encryption mode = GENERATE(Encryption::off, Encryption::on, Encryption::rotating);
+    CAPTURE(mode);
     int good = 0;
     int bad = 0;
     for (std::uint64_t nth = 1; nth < 70; ++nth) {
@@ -159,8 +162,9 @@ TEST_CASE("rewrite: whatever call fails and wherever power is lost, nothing is l
              {std::optional<DiskCall>{}, std::optional{DiskCall::sync}, std::optional{DiskCall::rename},
               std::optional{DiskCall::sync_folder}, std::optional{DiskCall::remove}}) {
             for (const bool settle : {false, true}) {
-                FakeDisk disk{nth};
-                Counting server{disk};
+                EncryptedDisk store{mode, nth};
+                FakeDisk& disk = store.disk;
+                Counting server{store.files};
                 REQUIRE(server.life.open());
                 std::mt19937_64 random{nth};
                 disk.fail(kind, nth, EIO, nth % 3 + 1);
@@ -170,6 +174,7 @@ TEST_CASE("rewrite: whatever call fails and wherever power is lost, nothing is l
                             server.incr(std::string(1, static_cast<char>('a' + random() % 3)));
                         if (random() % 2 == 0) server.life.turn();
                     }
+                    store.maybe_rotate();
                     const bool started = server.start().has_value();
                     if (started || server.rewrite.running()) {
                         for (std::uint64_t i = random() % 4; i > 0; --i) server.life.turn();
@@ -195,7 +200,7 @@ TEST_CASE("rewrite: whatever call fails and wherever power is lost, nothing is l
                 server.life.helper.forget();
                 disk.power_loss();
                 INFO("nth " << nth << " kind " << (kind ? static_cast<int>(*kind) : -1) << " settled " << settle);
-                const Loaded after = load_log(disk);
+                const Loaded after = load_log(store.files);
                 REQUIRE(after.error == "");
                 const auto found = counted(after);
                 if (all) CHECK(found == server.counts);
