@@ -157,6 +157,7 @@ set(KEEL_JOINED_FOLDERS
   "server/net server/clients"
   "server/tier server/stores server/namespaces"
   "tests tests/support tests/tools/reference tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless tests/persistence/tier"
+  "tests/persistence/aof tests/persistence/encryption"
   "tests/protocol/base tests/protocol/resp"
   "tests/datatypes/bloom tests/datatypes/cuckoo"
   "tests/datatypes/hnsw tests/datatypes/vector_set"
