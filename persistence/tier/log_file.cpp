@@ -36,6 +36,11 @@ int transfer_all(SystemCall call, int descriptor, const Extent& extent, CallTime
     return 0;
 }
 
+bool punch_hole(int descriptor, cold::Location part) {
+    return ::fallocate(descriptor, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(part.offset),
+                       static_cast<off_t>(part.bytes)) == 0;
+}
+
 bool is_in_memory_file_system(int descriptor) {
     struct statfs system {};
     if (::fstatfs(descriptor, &system) != 0) return false;
@@ -119,9 +124,15 @@ int LogFile::write(const Extent& extent, std::uint64_t reserved_bytes, CallTimer
     return transfer_all(::pwrite, descriptor_, extent, &timer);
 }
 
-void LogFile::discard(cold::Location part) const {
-    static_cast<void>(::fallocate(descriptor_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                  static_cast<off_t>(part.offset), static_cast<off_t>(part.bytes)));
+void LogFile::discard(cold::Location part) const { punch_hole(descriptor_, part); }
+
+int LogFile::erase(cold::Location part, CallTimer& timer) const {
+    if (faults.writes.apply()) return EIO;
+    if (punch_hole(descriptor_, part)) return 0;
+    const UncountedBytes memory{part.bytes};
+    const Extent zeros{part};
+    std::fill_n(zeros.data(), zeros.size(), '\0');
+    return transfer_all(::pwrite, descriptor_, zeros, &timer);
 }
 
 Result<Bytes> LogFile::envelope_in(const Extent& extent, int error, cold::Location location) {

@@ -11,6 +11,7 @@
 #include <cstdlib>
 #include <limits>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -43,7 +44,9 @@ class Extent {
     [[nodiscard]] std::size_t size() const { return size_; }
     [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
     [[nodiscard]] char* data() const { return data_.get(); }
-    [[nodiscard]] Bytes bytes_at(cold::Location part) const { return {data() + (part.offset - offset_), part.bytes}; }
+    [[nodiscard]] std::span<char> bytes_at(cold::Location part) const {
+        return {data() + (part.offset - offset_), part.bytes};
+    }
 
   private:
     struct Free {
@@ -149,8 +152,10 @@ class LogFile {
     [[nodiscard]] int write(const Extent& extent, std::uint64_t reserved_bytes, CallTimer& timer) const;
     // Returns the space to the file system, if that can.
     void discard(cold::Location part) const;
+    // Discards the part, or else overwrites it with zeros. Returns 0 or an errno value.
+    [[nodiscard]] int erase(cold::Location part, CallTimer& timer) const;
 
-    // Checks a record after a read that returned `error`.
+    // Checks a record after a read that returned `error`. It is decrypted in place, so only one call succeeds.
     static Result<Bytes> envelope_in(const Extent& extent, int error, cold::Location location);
 
     mutable InjectedFaults faults;

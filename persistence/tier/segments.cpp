@@ -12,6 +12,8 @@ namespace keel::tier {
 using cold::kSegmentBytes;
 
 namespace {
+constexpr std::size_t kSampledSegments = 4096;
+
 std::uint32_t segments_for(std::uint64_t bytes) {
     return static_cast<std::uint32_t>((bytes + kSegmentBytes - 1) / kSegmentBytes);
 }
@@ -40,10 +42,16 @@ void Segments::open_next() {
         open_ = take_consecutive(1);
         if (!open_) return;
     }
-    cold::SegmentUsage& usage = cold::usage.segment(*open_);
-    KEEL_CHECK(usage.references == 0 && usage.live_bytes == 0);
-    ++usage.generation;
+    begin_writing(*open_, 1);
     segments_[*open_] = {.forks = forks_};
+}
+
+void Segments::begin_writing(std::uint32_t first, std::uint32_t count) {
+    const cold::SegmentUsage& usage = cold::usage.segment(first);
+    KEEL_CHECK(usage.references == 0 && usage.live_bytes == 0);
+    begin_generation(first, is_encrypted_);
+    if (is_encrypted_) return;
+    for (std::uint32_t i = 0; i < count; ++i) set_plaintext(first + i, true);
 }
 
 // The first fit among the first unallocated segments, or else at the end of the file.
@@ -61,6 +69,7 @@ std::optional<std::uint32_t> Segments::take_consecutive(std::uint32_t count) {
     unallocated_.erase(unallocated_.lower_bound(first), unallocated_.lower_bound(first + count));
     for (; segments_.size() < first + count; segments_.emplace_back())
         cold::usage.add_segment(static_cast<std::uint32_t>(segments_.size()));
+    plaintext_.resize(segments_.size());
     return first;
 }
 
@@ -75,10 +84,8 @@ std::optional<std::uint64_t> Segments::allocate_run(std::uint64_t record_bytes, 
     if (!first) return std::nullopt;
     run_segments_ += segments_for(record_bytes);
     run_bytes_ += round_up_to_block(record_bytes);
-    cold::SegmentUsage& usage = cold::usage.segment(*first);
-    KEEL_CHECK(usage.references == 0 && usage.live_bytes == 0);
-    ++usage.generation;
-    usage.run_bytes = record_bytes;
+    begin_writing(*first, segments_for(record_bytes));
+    cold::usage.segment(*first).run_bytes = record_bytes;
     segments_[*first] = {.starts_run = true, .codecs = CodecSet{}.set(codec), .forks = forks_};
     return std::uint64_t{*first} * kSegmentBytes;
 }
@@ -130,13 +137,12 @@ void Segments::seal_if_dead() {
 }
 
 std::optional<cold::Location> Segments::sweep(std::int64_t now_us, bool is_urgent) {
-    constexpr std::size_t kSample = 4096;
     constexpr std::uint32_t kMinDeadBytes = kSegmentBytes / 16;
     std::optional<cold::Location> best;
     std::uint32_t most_dead_bytes = 0;
     awaits_readers_ = false;
     for (std::size_t seen = 0; seen < segments_.size(); ++seen) {
-        if (seen >= kSample && (!is_urgent || best || !free_.empty() || !dead_runs_.empty())) break;
+        if (seen >= kSampledSegments && (!is_urgent || best || !free_.empty() || !dead_runs_.empty())) break;
         cursor_ = cursor_ + 1 < segments_.size() ? cursor_ + 1 : 0;
         Segment& segment = segments_[cursor_];
         if (segment.starts_run) sweep_run(cursor_);
@@ -175,6 +181,49 @@ std::optional<std::uint32_t> Segments::take_surplus() {
     free_.pop_back();
     unallocated_.insert(segment);
     return segment;
+}
+
+void Segments::set_encrypted(bool is_encrypted) {
+    const bool has_changed = std::exchange(is_encrypted_, is_encrypted) != is_encrypted;
+    // Invariant 3. An encrypted segment has plaintext if erasing it has failed; once it is sealed, it is rewritten.
+    if (open_ && (has_changed || (is_encrypted && plaintext_[*open_]))) abandon_open();
+}
+
+void Segments::set_plaintext(std::uint32_t segment, bool has_plaintext) {
+    if (plaintext_[segment] == has_plaintext) return;
+    plaintext_[segment] = has_plaintext;
+    has_plaintext ? ++plaintext_segments_ : --plaintext_segments_;
+}
+
+std::optional<cold::Location> Segments::find_live_plaintext(std::int64_t now_us) {
+    if (has_child_ || awaits_readers_) return std::nullopt;
+    for (std::size_t seen = 0; seen < std::min(segments_.size(), kSampledSegments); ++seen) {
+        const auto index = static_cast<std::uint32_t>(live_plaintext_cursor_ % segments_.size());
+        live_plaintext_cursor_ = index + 1;
+        const Segment& segment = segments_[index];
+        const cold::SegmentUsage& usage = cold::usage.segment(index);
+        if (usage.live_bytes == 0 || open_ == index || now_us < segment.next_compaction_us) continue;
+        const std::uint64_t bytes = segment.starts_run ? usage.run_bytes.load() : segment.filled_bytes;
+        const auto first = plaintext_.begin() + index;
+        if (bytes <= kMaxEncryptedRecordBytes && std::count(first, first + segments_for(bytes), true) != 0)
+            return cold::Location{std::uint64_t{index} * kSegmentBytes, bytes};
+    }
+    return std::nullopt;
+}
+
+std::vector<std::uint32_t> Segments::find_unused_plaintext(std::size_t max_count) {
+    std::vector<std::uint32_t> found;
+    auto at = unallocated_.lower_bound(unused_plaintext_cursor_);
+    for (std::size_t seen = 0; at != unallocated_.end() && seen < kSampledSegments && found.size() < max_count;
+         ++seen, ++at) {
+        if (plaintext_[*at]) found.push_back(*at);
+    }
+    unused_plaintext_cursor_ = at == unallocated_.end() ? 0 : *at;
+    // take_surplus() removes the free ones beyond the sample.
+    for (std::size_t i = 0; i < std::min(free_.size(), kSampledSegments) && found.size() < max_count; ++i) {
+        if (plaintext_[free_[i]]) found.push_back(free_[i]);
+    }
+    return found;
 }
 
 std::uint64_t Segments::capacity_bytes() const {

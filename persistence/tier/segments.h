@@ -11,6 +11,8 @@
 // Invariants:
 //   1. No segment is allocated beyond the limit. After the limit was lowered, compaction and take_surplus() reach it.
 //   2. A segment is not reused while an entry or a Ref points into it, or while a forked child may read it.
+//   3. The records of a segment are all plain or all encrypted. A segment counts as having plaintext from its first plain
+//      write until it is erased, also while it is free, unallocated or reused.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +22,7 @@
 
 #include "datatypes/cold/cold_value.h"
 #include "persistence/tier/codec.h"
+#include "persistence/tier/record.h"
 
 namespace keel::tier {
 
@@ -52,6 +55,7 @@ class Segments {
     [[nodiscard]] std::optional<cold::Location> take_dead_run();
     // Whether a record is worth queuing. Shared segments take records until the log is full.
     [[nodiscard]] bool has_capacity_for(std::uint64_t record_bytes) const {
+        if (is_encrypted_ && record_bytes > kMaxEncryptedRecordBytes) return false;
         return record_bytes <= kMaxSharedRecordBytes || cold::usage.disk.bytes + record_bytes <= capacity_bytes();
     }
 
@@ -62,6 +66,18 @@ class Segments {
     void note_compacted(std::uint32_t segment, std::int64_t now_us);
     // A free segment that is not needed soon. The caller discards it.
     [[nodiscard]] std::optional<std::uint32_t> take_surplus();
+
+    // For the space that is allocated from now on. Not during a write.
+    void set_encrypted(bool is_encrypted);
+    [[nodiscard]] bool is_encrypted() const { return is_encrypted_; }
+    [[nodiscard]] bool has_plaintext() const { return plaintext_segments_ != 0; }
+    [[nodiscard]] bool has_plaintext(std::uint32_t segment) const { return plaintext_[segment]; }
+    void set_plaintext(std::uint32_t segment, bool has_plaintext);
+    // These two look at a sample of a large log. The written part of a segment or run that has plaintext and live records;
+    // none while its space could not be freed.
+    [[nodiscard]] std::optional<cold::Location> find_live_plaintext(std::int64_t now_us);
+    // Free or unallocated segments with plaintext.
+    [[nodiscard]] std::vector<std::uint32_t> find_unused_plaintext(std::size_t max_count);
 
     [[nodiscard]] bool is_short_of_space() const { return demanded() - free_.size() + kSpareSegments > limit_; }
     // In the last sweep(), a snapshot or a read kept a segment from being freed or compacted.
@@ -83,6 +99,7 @@ class Segments {
         std::int64_t next_compaction_us = 0;
     };
     void open_next();
+    void begin_writing(std::uint32_t first, std::uint32_t count);
     [[nodiscard]] std::optional<std::uint32_t> take_consecutive(std::uint32_t count);
     void sweep_run(std::uint32_t first);
     [[nodiscard]] std::uint32_t allocated_with(std::uint64_t record_bytes) const;
@@ -100,6 +117,11 @@ class Segments {
     std::uint32_t cursor_ = 0;
     std::uint64_t filled_bytes_ = 0;
     std::uint64_t forks_ = 0;
+    std::vector<bool> plaintext_;  // by segment
+    std::uint32_t plaintext_segments_ = 0;
+    std::uint32_t live_plaintext_cursor_ = 0;
+    std::uint32_t unused_plaintext_cursor_ = 0;
+    bool is_encrypted_ = false;
     bool is_loading_ = false;
     bool has_child_ = false;
     bool awaits_readers_ = false;

@@ -38,8 +38,12 @@ class OrderedRead {
             Run& first = runs_.front();
             const int error = finish(first);
             has_timed_out_ = error == kReadTimedOut;
+            cold::View decoded;  // a value may be listed twice, but can be decrypted only once
+            Result<Bytes> envelope{Bytes{}};
             for (const std::uint32_t index : first.records) {
-                KEEL_TRY(visit(index, LogFile::envelope_in(first.extent, error, values_[index].location())));
+                if (std::exchange(decoded, values_[index]) != values_[index])
+                    envelope = LogFile::envelope_in(first.extent, error, decoded.location());
+                KEEL_TRY(visit(index, envelope));
             }
             if (has_timed_out_) return kDiskTimeout;
             buffered_bytes_ -= first.extent.size();

@@ -43,8 +43,8 @@ const Chunk* Journal::chunk_at(std::uint64_t position) const {
 void Journal::set_spilled(std::uint64_t position, std::shared_ptr<const SpilledChunk> spilled) {
     if (position < begin()) return;
     const auto chunk = std::ranges::upper_bound(chunks_, position, {}, &Chunk::end);
-    KEEL_CHECK(chunk != chunks_.end() && chunk->begin == position && chunk->bytes != nullptr && !is_open(*chunk));
-    memory_bytes_ -= chunk->bytes->size();
+    KEEL_CHECK(chunk != chunks_.end() && chunk->begin == position && !is_open(*chunk));
+    if (chunk->bytes != nullptr) memory_bytes_ -= chunk->bytes->size();
     chunk->bytes.reset();
     chunk->spilled = std::move(spilled);
 }

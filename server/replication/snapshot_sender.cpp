@@ -3,9 +3,11 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <memory>
@@ -17,6 +19,7 @@
 #include "conf/settings/snapshot.h"
 #include "persistence/file_system.h"
 #include "persistence/rdb/snapshot_writer.h"
+#include "persistence/scratch_cipher.h"
 #include "persistence/snapshot_source.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
@@ -34,6 +37,7 @@ namespace {
 
 constexpr int kPipeBytes = 1 << 20;
 constexpr std::size_t kReadBytes = 64 * 1024 - sizeof(Block) - 2;
+constexpr std::size_t kEncryptedBlockBytes = kReadBytes - sizeof(ScratchCipher::Tag);
 constexpr std::size_t kPipeWriteBytes = 64 * 1024;  // a write holds the pipe's lock, for which the reader waits
 constexpr std::size_t kTurnBytes = 1 << 20;
 constexpr std::size_t kForklessTurnBytes = 2 * kReadBytes;  // it is chosen for short pauses
@@ -56,6 +60,43 @@ class PipeSink final : public rdb::ByteSink {
     int pipe_;
 };
 
+class EncryptingSink final : public rdb::ByteSink {
+  public:
+    EncryptingSink(rdb::ByteSink& file, ScratchCipher& cipher) : file_(file), cipher_(cipher) {}
+    Status write(Bytes bytes) override {
+        while (!bytes.empty()) {
+            const Bytes piece = bytes.substr(0, kEncryptedBlockBytes - block_.size());
+            block_ += piece;
+            bytes.remove_prefix(piece.size());
+            KEEL_TRY(block_.size() == kEncryptedBlockBytes ? write_block() : Status{});
+        }
+        return {};
+    }
+    Status write_block() {
+        if (block_.empty()) return {};
+        const ScratchCipher::Tag tag = cipher_.encrypt(block_, {offset_});
+        offset_ += block_.size();
+        block_.append(reinterpret_cast<const char*>(&tag), sizeof(tag));
+        KEEL_TRY(file_.write(block_));
+        block_.clear();
+        return {};
+    }
+
+  private:
+    rdb::ByteSink& file_;
+    ScratchCipher& cipher_;
+    std::string block_;
+    std::uint64_t offset_ = 0;
+};
+
+Result<std::uint64_t> write_encrypted_snapshot(rdb::ByteSink& file, ScratchCipher& cipher,
+                                               rdb::SnapshotStream& stream) {
+    EncryptingSink sink{file, cipher};
+    KEEL_TRY(const std::uint64_t bytes, rdb::write_snapshot(sink, stream));
+    KEEL_TRY(sink.write_block());
+    return bytes;
+}
+
 // The task's ends of the pipes. A forked child has its own copy; a thread keeps this one until it ends.
 class WriteEnds {
   public:
@@ -64,9 +105,10 @@ class WriteEnds {
     WriteEnds(const WriteEnds&) = delete;
     WriteEnds& operator=(const WriteEnds&) = delete;
 
-    Status write(rdb::SnapshotStream& stream) {
+    Status write(rdb::SnapshotStream& stream, ScratchCipher* cipher) {
         PipeSink sink{data_};
-        const Result<std::uint64_t> bytes = rdb::write_snapshot(sink, stream);
+        const Result<std::uint64_t> bytes =
+            cipher != nullptr ? write_encrypted_snapshot(sink, *cipher, stream) : rdb::write_snapshot(sink, stream);
         if (bytes) [[maybe_unused]]
             const ssize_t told = ::write(final_status_, &*bytes, sizeof(*bytes));
         close();  // the end comes now, and not when all memory of a child is given back
@@ -129,6 +171,8 @@ Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
         return opened;
     }
     if (!by_file_) ::fcntl(data.to, F_SETPIPE_SZ, kPipeBytes);  // fewer, longer reads; what the system gives will do
+    if (by_file_ && ScratchPolicy::is_encrypted()) cipher_ = std::make_shared<ScratchCipher>();
+    plain_mark_ = ScratchPolicy::PlainMark{by_file_ && !cipher_};
     rdb::SnapshotContent content = deps_.snapshots.content();
     content.without_keys = wish.filter != repl::SnapshotFilter::none;
     if (wish.filter == repl::SnapshotFilter::nothing) content.libraries.clear();
@@ -139,9 +183,8 @@ Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
         ::close(data.from), ::close(last_word.from);
         adjust();
     };
-    task.sink = [ends = std::make_shared<WriteEnds>(data.to, last_word.to)](int, rdb::SnapshotStream& stream) {
-        return ends->write(stream);
-    };
+    task.sink = [ends = std::make_shared<WriteEnds>(data.to, last_word.to), cipher = cipher_](
+                    int, rdb::SnapshotStream& stream) { return ends->write(stream, cipher.get()); };
     const Result<int> started = deps_.source.start(content, task);
     pipe_ = data.from;
     final_status_ = last_word.from;
@@ -162,6 +205,8 @@ void SnapshotSender::close_pipes() {
     deps_.poller.remove_wakeup(by_file_ ? final_status_ : pipe_);
     ::close(std::exchange(pipe_, -1));
     ::close(std::exchange(final_status_, -1));
+    cipher_.reset();
+    plain_mark_ = ScratchPolicy::PlainMark{};
 }
 
 void SnapshotSender::stop() {
@@ -174,6 +219,23 @@ void SnapshotSender::stop() {
 bool SnapshotSender::read_final_status() {
     const ssize_t got = ::read(final_status_, &written_, sizeof(written_));
     return got >= 0 || errno != EAGAIN;
+}
+
+// Returns what read(2) would for a plain file.
+std::ptrdiff_t SnapshotSender::read_encrypted_block(char* to) const {
+    const std::size_t size = std::min<std::uint64_t>(kEncryptedBlockBytes, written_ - bytes_);
+    if (size == 0) return 0;
+    ScratchCipher::Tag tag{};
+    const std::array<iovec, 2> parts{{{to, size}, {&tag, sizeof(tag)}}};
+    const ssize_t got = ::readv(pipe_, parts.data(), parts.size());
+    if (got < 0) return got;
+    if (std::cmp_equal(got, size + sizeof(tag)) && cipher_->decrypt({to, size}, {bytes_}, tag))
+        return static_cast<std::ptrdiff_t>(size);
+    log_warning(
+        "The temporary snapshot for replicas in {} is corrupt at offset {}. The replicas will retry. Check the disk",
+        deps_.settings.process.directory, bytes_);
+    errno = EIO;
+    return -1;
 }
 
 void SnapshotSender::end(repl::Replicas& replicas, bool whole) {
@@ -193,7 +255,7 @@ bool SnapshotSender::pump(repl::Replicas& replicas) {
     while (replicas.wants_snapshot()) {
         if (share >= (is_child_task(id_) ? kTurnBytes : kForklessTurnBytes)) return true;
         const BlockPtr block{Block::make(kReadBytes)};
-        const ssize_t got = ::read(pipe_, block->data(), kReadBytes);
+        const ssize_t got = cipher_ ? read_encrypted_block(block->data()) : ::read(pipe_, block->data(), kReadBytes);
         if (got < 0 && errno == EINTR) continue;
         if (got < 0 && errno == EAGAIN) return false;
         if (got <= 0) {

@@ -7,14 +7,19 @@
 //        `── its last word, on another pipe: the number of bytes, if all went well
 //
 // With `repl-diskless-sync no` the task writes to a file without a name, and ends long before slow replicas have read it.
+// With encryption that file consists of blocks of one size, except the last, each followed by its ScratchCipher::Tag.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <memory>
 
+#include "persistence/scratch_policy.h"
 #include "protocol/base/result.h"
 
 namespace keel {
 
+class ScratchCipher;
 struct ReplicationDependencies;
 namespace repl {
 class Replicas;
@@ -42,6 +47,7 @@ class SnapshotSender {
     void close_pipes();
     void pace_output(const repl::Replicas& replicas) const;
     [[nodiscard]] bool read_final_status();
+    [[nodiscard]] std::ptrdiff_t read_encrypted_block(char* to) const;
     void end(repl::Replicas& replicas, bool whole);
 
     const ReplicationDependencies& deps_;
@@ -52,6 +58,8 @@ class SnapshotSender {
     bool is_written_ = false;
     std::uint64_t bytes_ = 0;  // read so far
     std::uint64_t written_ = 0;
+    std::shared_ptr<ScratchCipher> cipher_;  // if pipe_ is an encrypted file
+    ScratchPolicy::PlainMark plain_mark_;
 };
 
 }  // namespace keel

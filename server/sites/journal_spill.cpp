@@ -17,6 +17,8 @@ namespace keel::sites {
 
 namespace {
 
+constexpr std::int64_t kCopyPauseUs = 1'000'000;
+
 // Stops at the first error.
 Status spill_chunks(SpillFiles& files, const std::string& directory, std::vector<Chunk>& chunks) {
     for (Chunk& chunk : chunks) {
@@ -62,7 +64,11 @@ Status JournalSpill::check_capacity() const {
 }
 
 void JournalSpill::work() {
-    if (is_writing_) return;
+    if (!is_writing_) spill_excess();
+    if (ScratchPolicy::is_encrypted() && !is_writing_ && files_.has_plain_chunks()) encrypt_plain_chunks();
+}
+
+void JournalSpill::spill_excess() {
     if (excess_bytes() == 0) return write_error_.clear();
     if (deps_.clock.steady_us() < retry_us_) return;
     Batch next = next_batch();
@@ -128,6 +134,53 @@ void JournalSpill::finish_batch(Batch batch) {
     }
     write_error_ = io_reason(batch.status.error());
     retry_us_ = deps_.clock.steady_us() + kRetryUs;
+}
+
+void JournalSpill::encrypt_plain_chunks() {
+    if (site_.get() == nullptr || !write_error_.empty() || deps_.clock.steady_us() < next_copy_us_) return;
+    const auto copies = std::make_shared<std::vector<ChunkCopy>>(next_plain_chunks());
+    if (copies->empty()) return;
+    is_writing_ = true;
+    thread_->submit(
+        [&files = files_, directory = deps_.settings.process.directory, copies]() -> Status {
+            for (ChunkCopy& copy : *copies) {
+                KEEL_TRY(copy.encrypted, files.copy(directory, *copy.plain));
+            }
+            return {};
+        },
+        [this, copies](const Status& status) { finish_copies(*copies, status); });
+}
+
+// It pauses after each pass: the plain chunks that remain may belong only to a snapshot.
+std::vector<JournalSpill::ChunkCopy> JournalSpill::next_plain_chunks() {
+    constexpr std::size_t kMaxChunks = 32;  // spilling and reads wait behind them
+    constexpr int kMaxSearched = 1024;
+    std::vector<ChunkCopy> copies;
+    for (int searched = 0; searched < kMaxSearched && copies.size() < kMaxChunks; ++searched) {
+        const Chunk* const chunk = site_->journal().chunk_at(copy_position_);
+        if (chunk == nullptr || chunk->spilled == nullptr) {  // invariant 1
+            copy_position_ = 0;
+            next_copy_us_ = deps_.clock.steady_us() + kCopyPauseUs;
+            break;
+        }
+        if (SpillFiles::is_plain(*chunk->spilled)) copies.push_back({chunk->begin, chunk->spilled});
+        copy_position_ = chunk->end;
+    }
+    return copies;
+}
+
+void JournalSpill::finish_copies(const std::vector<ChunkCopy>& copies, const Status& status) {
+    is_writing_ = false;
+    for (const ChunkCopy& copy : copies) {
+        const Chunk* const chunk = site_.get() == nullptr ? nullptr : site_->journal().chunk_at(copy.position);
+        if (copy.encrypted != nullptr && chunk != nullptr && chunk->spilled == copy.plain)
+            site_->journal().set_spilled(copy.position, copy.encrypted);
+    }
+    if (status) return;
+    next_copy_us_ = deps_.clock.steady_us() + kCopyPauseUs;
+    if (logged_copy_error_ == status.error().text()) return;
+    logged_copy_error_ = status.error().text();
+    log_warning("Cannot encrypt the site's journal on disk: {}. Retrying", logged_copy_error_);
 }
 
 void JournalSpill::read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>&&)> done) {

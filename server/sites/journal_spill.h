@@ -5,6 +5,8 @@
 //
 //     work() ─ a batch of chunks ─> thread: SpillFiles::write ─> event loop: Journal::set_spilled
 //
+// After encryption was enabled, the thread also copies the plain chunks, whenever there is nothing to spill.
+//
 // Invariants:
 //   1. The spilled chunks are the first ones of the journal.
 //   2. A chunk stays in memory until it has been written. At most one batch is in progress.
@@ -49,10 +51,20 @@ class JournalSpill {
         Status status{};
     };
 
+    struct ChunkCopy {
+        std::uint64_t position;
+        std::shared_ptr<const SpilledChunk> plain;
+        std::shared_ptr<const SpilledChunk> encrypted{};
+    };
+
+    void spill_excess();
     [[nodiscard]] std::uint64_t excess_bytes() const;
     [[nodiscard]] Batch next_batch() const;
     Status start_thread();
     void finish_batch(Batch batch);
+    void encrypt_plain_chunks();
+    [[nodiscard]] std::vector<ChunkCopy> next_plain_chunks();
+    void finish_copies(const std::vector<ChunkCopy>& copies, const Status& status);
 
     const Dependencies& deps_;
     const LocalSite& site_;
@@ -61,6 +73,9 @@ class JournalSpill {
     std::int64_t retry_us_ = 0;
     std::string write_error_;
     std::string logged_read_error_;
+    std::uint64_t copy_position_ = 0;  // where the search for plain chunks continues
+    std::int64_t next_copy_us_ = 0;
+    std::string logged_copy_error_;
     std::unique_ptr<Background> thread_;  // after what it uses
 };
 

@@ -2,6 +2,8 @@
 //
 // Frees segments when the log is short of space. It reads the segment with the most dead bytes, turns its live records
 // back into blobs, and queues those for the writer. So it needs no free disk space, and a failed write loses nothing.
+//
+// After encryption was enabled, it does the same with each plain segment and run, when no space needs to be freed.
 #pragma once
 
 #include <vector>
@@ -27,9 +29,13 @@ class LogCompactor {
 
   private:
     void sweep();
+    void start_encrypting();
     void start(cold::Location segment);
     void on_read(int error);
+    [[nodiscard]] Entry* entry_of(const Record& record, const Key& key) const;
     void relocate(const Record& record);
+    void copy_large_record(const Record& record, unsigned traits);
+    void queue_blob(const Record& record, const Key& key, Entry& entry, cold::Ref blob);
     void finish();
 
     Shared& shared_;
@@ -41,6 +47,7 @@ class LogCompactor {
     Extent extent_;
     std::vector<Record> records_;
     std::int64_t next_sweep_us_ = 0;
+    std::int64_t next_encryption_us_ = 0;
     bool has_failed_to_free_ = false;
     WarningLimit warnings_;
     CallTimer timer_;

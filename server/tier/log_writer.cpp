@@ -17,14 +17,19 @@ constexpr std::size_t kMaxWriteRecords = 512;  // the event loop updates their e
 constexpr std::int64_t kWriteRetryUs = 1'000'000;
 constexpr unsigned kImmediateAttempts = 3;  // so that a transient error evicts nothing
 
-Record record_of(const PendingValue& value, std::uint64_t offset = 0) {
-    return {value.db->id, value.key, value.blob.envelope(), offset};
+Record record_of(const PendingValue& value, std::uint64_t offset, bool is_encrypted) {
+    return {value.db->id, value.key, value.blob.envelope(), offset, is_encrypted};
 }
 
-void encode_all(std::span<const PendingValue> values, const Extent& extent) {
+// Without the overhead of encryption, which may be enabled while the value is queued.
+std::uint64_t plain_record_bytes(const PendingValue& value) { return record_of(value, 0, false).location().bytes; }
+
+bool needs_run(const PendingValue& value) { return plain_record_bytes(value) > kMaxSharedRecordBytes; }
+
+void encode_all(std::span<const PendingValue> values, const Extent& extent, bool is_encrypted) {
     std::size_t at = 0;
     for (const PendingValue& value : values) {
-        const Record record = record_of(value, extent.offset() + at);
+        const Record record = record_of(value, extent.offset() + at, is_encrypted);
         encode_record(record, extent.data() + at);
         at += record.location().bytes;
     }
@@ -33,27 +38,41 @@ void encode_all(std::span<const PendingValue> values, const Extent& extent) {
 
 }  // namespace
 
+std::uint64_t LogWriter::record_bytes(const PendingValue& value) const {
+    return record_of(value, 0, segments_.is_encrypted()).location().bytes;
+}
+
+// The allocator rounds a large blob up by as much as a quarter, which must not count against maxmemory either.
+std::uint64_t LogWriter::buffer_bytes() const {
+    return extent_.memory_bytes() + relocated_bytes_ + allocation_bytes(relocated_run_bytes_);
+}
+
+std::uint64_t& LogWriter::bytes_of_kind(const PendingValue& value) {
+    if (!value.is_relocated) return cooled_bytes_;
+    return needs_run(value) ? relocated_run_bytes_ : relocated_bytes_;
+}
+
 void LogWriter::add(PendingValue value) {
     KEEL_CHECK(!value.blob.is_on_disk());  // invariant 1
     bytes_of_kind(value) += value.bytes();
-    (record_of(value).location().bytes > kMaxSharedRecordBytes ? queued_runs_ : queued_).push_back(std::move(value));
+    (needs_run(value) ? queued_runs_ : queued_).push_back(std::move(value));
 }
 
 void LogWriter::work() {
     if (!writing_.empty()) return;
+    segments_.set_encrypted(ScratchPolicy::is_encrypted());
     lacks_space_ = false;
     drop_unwanted();
     if (is_failing_ && retry_us_ != 0) return;
     if (queued_.empty() && queued_runs_.empty()) {
-        KEEL_CHECK(cooled_bytes_ == 0 && relocated_bytes_ == 0);  // invariant 2: no blob was lost
+        KEEL_CHECK(cooled_bytes_ == 0 && relocated_bytes() == 0);  // invariant 2: no blob was lost
         is_failing_ = false;
         return;
     }
     if (!queued_runs_.empty() && start_run()) return;
     if (!queued_.empty()) {
         while (const auto dead = segments_.take_dead_run()) discard(*dead);
-        if (const auto space = segments_.find_space(record_of(queued_.front()).location().bytes))
-            return start_batch(*space);
+        if (const auto space = segments_.find_space(record_bytes(queued_.front()))) return start_batch(*space);
     }
     lacks_space_ = true;
     is_failing_ = false;  // so that compaction may make space for the retry
@@ -63,16 +82,17 @@ void LogWriter::drop_unwanted() {
     for (std::deque<PendingValue>* const queue : {&queued_, &queued_runs_}) {
         for (; !queue->empty(); queue->pop_front()) {
             const PendingValue& first = queue->front();
-            if (first.blob.is_shared() && segments_.has_capacity_for(record_of(first).location().bytes)) break;
+            if (first.blob.is_shared() && (first.is_relocated || segments_.has_capacity_for(plain_record_bytes(first))))
+                break;
             bytes_of_kind(first) -= first.bytes();
         }
     }
-    segments_.set_waiting_run(queued_runs_.empty() ? 0 : record_of(queued_runs_.front()).location().bytes);
+    segments_.set_waiting_run(queued_runs_.empty() ? 0 : record_bytes(queued_runs_.front()));
 }
 
 // False if there is no space.
 bool LogWriter::start_run() {
-    const std::uint64_t bytes = record_of(queued_runs_.front()).location().bytes;
+    const std::uint64_t bytes = record_bytes(queued_runs_.front());
     discard_surplus();
     const std::optional<std::uint64_t> offset = segments_.allocate_run(bytes, queued_runs_.front().blob.codec());
     if (!offset) return false;
@@ -87,7 +107,7 @@ bool LogWriter::start_run() {
 void LogWriter::start_batch(cold::Location space) {
     std::uint64_t bytes = 0;
     for (; !queued_.empty() && writing_.size() < kMaxWriteRecords && bytes < kMaxWriteBytes; queued_.pop_front()) {
-        const std::uint64_t more = record_of(queued_.front()).location().bytes;
+        const std::uint64_t more = record_bytes(queued_.front());
         if (bytes + more > space.bytes) break;
         bytes += more;
         writing_.push_back(std::move(queued_.front()));
@@ -97,10 +117,14 @@ void LogWriter::start_batch(cold::Location space) {
 }
 
 void LogWriter::start_write(cold::Location part, std::uint64_t reserved_bytes) {
+    // Invariant 4. Only the first write to a segment reserves space.
+    for (std::uint64_t at = 0; segments_.is_encrypted() && at < reserved_bytes; at += cold::kSegmentBytes)
+        erase_plaintext(cold::Location{part.offset + at, 0}.segment());
+    update_plain_mark();
     extent_ = Extent{part};
     thread_.submit(
-        [this, reserved_bytes] {
-            encode_all(writing_, extent_);
+        [this, reserved_bytes, is_encrypted = segments_.is_encrypted()] {
+            encode_all(writing_, extent_, is_encrypted);
             const CallTimer::Scope call{timer_};
             return shared_.storage->file.write(extent_, reserved_bytes, timer_);
         },
@@ -133,7 +157,7 @@ void LogWriter::on_written() {
     std::uint64_t offset = extent_.offset();
     for (const PendingValue& value : writing_) value.db->table().prefetch_line(value.hash);
     for (const PendingValue& value : writing_) {
-        const cold::Location location = record_of(value, offset).location();
+        const cold::Location location = record_of(value, offset, segments_.is_encrypted()).location();
         offset = location.end();
         if (value.replace_with(cold::Ref::on_disk(location, value.blob.traits()))) codecs.set(value.blob.codec());
         bytes_of_kind(value) -= value.bytes();
@@ -179,7 +203,11 @@ void LogWriter::cron() {
         apply_size_limit();
     }
     if (writing_.empty() && queued_.empty()) segments_.seal_if_dead();
-    if (thread_.pending() <= 1) discard_surplus();
+    if (thread_.pending() > 1) return;
+    discard_surplus();
+    if (!segments_.is_encrypted() || !segments_.has_plaintext()) return;
+    constexpr std::size_t kMaxErased = 32;  // writes wait behind them
+    for (const std::uint32_t segment : segments_.find_unused_plaintext(kMaxErased)) erase_plaintext(segment);
 }
 
 void LogWriter::discard_surplus() {
@@ -198,6 +226,34 @@ void LogWriter::discard(cold::Location part) {
         const CallTimer::Scope call{timer_};
         shared_.storage->file.discard(part);
     });
+}
+
+// The segment counts as erased at once, because a plain write may be queued behind this job.
+void LogWriter::erase_plaintext(std::uint32_t segment) {
+    if (!segments_.has_plaintext(segment)) return;
+    segments_.set_plaintext(segment, false);
+    ++erasing_segments_;
+    thread_.submit(
+        [this, segment] {
+            const CallTimer::Scope call{timer_};
+            const cold::Location part{std::uint64_t{segment} * cold::kSegmentBytes, cold::kSegmentBytes};
+            return shared_.storage->file.erase(part, timer_);
+        },
+        [this, segment](int error) { on_erased(segment, error); });
+}
+
+void LogWriter::on_erased(std::uint32_t segment, int error) {
+    --erasing_segments_;
+    if (error == 0) return update_plain_mark();
+    segments_.set_plaintext(segment, true);
+    ++shared_.counters.errors;
+    if (!warnings_.allows(shared_.clock.steady_us())) return;
+    log_warning("Can't erase unencrypted values from {}: {}. Retrying. Check the disk", shared_.storage->file.path(),
+                std::generic_category().message(error));
+}
+
+void LogWriter::update_plain_mark() {
+    plain_mark_ = ScratchPolicy::PlainMark{segments_.has_plaintext() || erasing_segments_ != 0};
 }
 
 }  // namespace keel::tier

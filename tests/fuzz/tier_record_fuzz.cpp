@@ -13,9 +13,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     using namespace keel;
     if (size == 0 || size > cold::kSegmentBytes / 8) return 0;
     cold::usage.add_segment(0);
+    const bool is_encrypted = size % 2 == 0;
+    tier::begin_generation(0, is_encrypted);
     const Bytes noise{reinterpret_cast<const char*>(data), size};
     const tier::Record record{0, noise.substr(0, data[0]), noise,
-                              size / cold::kRecordAlignment * cold::kRecordAlignment};
+                              size / cold::kRecordAlignment * cold::kRecordAlignment, is_encrypted};
     std::string segment{noise};
     segment.resize(record.location().end());
     tier::encode_record(record, segment.data() + record.offset);
