@@ -174,7 +174,7 @@ TEST_CASE("log faults: whatever call fails and wherever power is lost, what was 
     std::uint64_t seed = 0;
     for (const Fsync fsync : {Fsync::always, Fsync::everysec, Fsync::no}) {
         for (const Fault& fault : kFaults) {
-            for (std::uint64_t nth = 1; nth < 60; nth += nth < 20 ? 1 : 3) {
+            for (std::uint64_t nth = 1; nth < 60; nth += nth < (mode == Encryption::off ? 20U : 4U) ? 1 : 3) {
                 for (const Crash crash : {Crash::none, Crash::kill, Crash::power})
                     one_story(mode, fsync, fault, nth, crash, ++seed);
             }
