@@ -4,6 +4,7 @@
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/special_kinds.h"
+#include "protocol/base/number.h"
 
 namespace keel {
 namespace {
@@ -64,6 +65,44 @@ void add_latency(Rows& rows) {
         "name the hash fields. The class d covers JSON, time series, filters and sketches; a covers arrays."));
 }
 
+template <auto Member>
+constexpr Field<decltype(member_type(Member))> kTracing{
+    [](Settings& settings) -> auto& { return settings.latency.tracing.*Member; },
+    [](const Settings& settings) -> const auto& { return settings.latency.tracing.*Member; }};
+
+class SampleRateKind final : public Kind {
+  public:
+    Status set(Settings& settings, std::span<const std::string> words, Origin /*origin*/) const override {
+        const double rate = parse_double(words[0]).value_or(-1);
+        if (rate < 0 || rate > 1) return Error{"argument must be a " + accepted_values()};
+        kTracing<&Tracing::sample_rate>.edit(settings) = rate;
+        return {};
+    }
+    [[nodiscard]] std::string text(const Settings& settings) const override {
+        return double_text(settings.latency.tracing.sample_rate);
+    }
+    [[nodiscard]] std::string accepted_values() const override { return "number from 0 to 1"; }
+};
+
+void add_tracing(Rows& rows) {
+    rows.push_back(integer("trace-slower-than", kTracing<&Tracing::slower_than_us>, {-1, kMaxInt}, {},
+                          "Duration in microseconds, including waits, at which a request is traced. Waiting for "
+                          "data, as in BLPOP, does not count. -1 traces only sampled requests."));
+    rows.push_back(Parameter("trace-sample-rate", std::make_unique<SampleRateKind>(), {},
+                          "Fraction of all requests that are traced, whatever their duration. 0.01 is 1 %."));
+    rows.push_back(yes_no("trace-key-names", kTracing<&Tracing::key_names>, {},
+                          "Include key names in LATENCY REQUESTS and in exported spans."));
+    rows.push_back(string("otlp-endpoint", kTracing<&Tracing::otlp_endpoint>, ParameterFlag::guarded,
+                          "URL of an OpenTelemetry collector that receives the traces over OTLP/HTTP. Empty "
+                          "disables the export."));
+    rows.push_back(string("otlp-headers", kTracing<&Tracing::otlp_headers>, {ParameterFlag::guarded, ParameterFlag::sensitive},
+                          "HTTP headers for otlp-endpoint, as name=value pairs that are separated by commas."));
+    rows.push_back(string("otlp-resource-attributes", kTracing<&Tracing::otlp_resource_attributes>, {},
+                          "Resource attributes of exported spans, as name=value pairs that are separated by commas."));
+    rows.push_back(string("otlp-ca-cert-file", kTracing<&Tracing::otlp_ca_cert_file>, {ParameterFlag::guarded, ParameterFlag::reread},
+                          "CA certificates that verify an https otlp-endpoint. Empty uses those of the system."));
+}
+
 void add_debug(Rows& rows) {
     rows.push_back(integer("watchdog-period", debug<&Debug::watchdog_period_ms>, {0, kMaxInt}, ParameterFlag::hidden,
                            "For debugging: log a stack trace when the event loop stalls for this many milliseconds. 0 "
@@ -85,6 +124,7 @@ void add_observation_rows(Rows& rows) {
     add_scripting(rows);
     add_command_log(rows);
     add_latency(rows);
+    add_tracing(rows);
     add_debug(rows);
 }
 

@@ -23,6 +23,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
 #include "server/compared_settings.h"
+#include "server/core/request_tracer.h"
 #include "server/debug/key_digests.h"
 #include "server/fanout/fanout_service.h"
 #include "server/http/metrics_port.h"
@@ -194,6 +195,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       clock(machine_clock),
       facts(std::move(process_facts)),
       random(random_seed()),
+      tracer(std::make_unique<RequestTracer>(settings.latency.tracing, clock, random_seed())),
       hot_keys(clock, random),
       dialer(poller, tls, settings.network, settings.tls),
       scheduler(clock, settings.process.hz),
@@ -217,8 +219,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       after_command(effects, stats, settings, role),
       call_recorder(*this),
       dispatcher(*this),
-      clients(poller, dispatcher, settings, stats, clock, lazy_free),
-      waiters(clients, dispatcher, clock),
+      clients(poller, dispatcher, settings, stats, clock, lazy_free, *tracer),
+      waiters(clients, dispatcher, *tracer, clock),
       key_gate(keyspace, settings, clients, waiters, clock),
       loading(clock, [this] { return loop.serve_meanwhile(); }),
       reclaimer({.settings = settings,
@@ -404,6 +406,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         watches.forget(session);
         tracking.disable(session);
         pubsub.forget(session);
+        tracer->on_disconnect(session);
         waiters.on_disconnect(session);
         if (stores) stores->on_disconnect(session);
         audit.record_disconnect(session);
@@ -460,6 +463,7 @@ void Server::apply_settings() {
     call_logs.slow.trim(logged.slow_max_entries);
     call_logs.large_request.trim(logged.large_request_max_entries);
     call_logs.large_reply.trim(logged.large_reply_max_entries);
+    dispatcher.traces().apply_settings();
     call_recorder.update_thresholds();
 }
 
@@ -514,6 +518,7 @@ Status Server::rename_commands() {
 
 void Server::reset_statistics() {
     stats.reset();
+    tracer->reset_counters();
     keyspace.counters = {};
     search->reset_counters();
     if (Namespaces* const namespaces = keyspace.namespaces()) namespaces->reset_counters();

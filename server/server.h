@@ -111,6 +111,7 @@ class FanoutService;
 class KeyDigests;
 class MetricsPort;
 class NamespaceLimits;
+class RequestTracer;
 class SearchService;
 class SentinelNode;
 class SiteService;
@@ -131,6 +132,7 @@ struct Server {
     Stats stats;
     CallLogs call_logs;
     LatencyMonitor latency;
+    std::unique_ptr<RequestTracer> tracer;  // never null
     HotKeys hot_keys;
     HotKeySampler hot_key_sampler;
     Pause pause;

@@ -262,6 +262,12 @@ void follow_settings(Server& server) {
             server.apply_settings();
             return {};
         });
+    server.config.on_change({"trace-slower-than", "trace-sample-rate", "appendonly", "appendfsync", "backing-store"},
+                            [&server]() -> Status {
+                                server.dispatcher.traces().apply_settings();
+                                server.call_recorder.update_thresholds();
+                                return {};
+                            });
     server.config.on_change({"min-replicas-to-write", "min-sentinels-to-write"}, [&server]() -> Status {
         server.replicator.look_at_settings();
         return {};

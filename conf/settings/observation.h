@@ -26,10 +26,21 @@ struct CommandLog {
     std::uint64_t entry_max_string_bytes = 128;
 };
 
+struct Tracing {
+    std::int32_t slower_than_us = 10000;  // -1: only sampled requests are recorded
+    double sample_rate = 0;
+    bool key_names = false;
+    std::string otlp_endpoint;  // empty: nothing is exported
+    std::string otlp_headers;
+    std::string otlp_resource_attributes;
+    std::string otlp_ca_cert_file;
+};
+
 struct Latency {
     std::int64_t monitor_threshold_ms = 0;  // 0: off
     bool tracking = true;
     std::vector<double> percentiles{50, 99, 99.9};
+    Tracing tracing;
 };
 
 struct Debug {

@@ -17,7 +17,7 @@
 namespace keel {
 
 ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView& settings, Stats& stats, const Clock& clock,
-                     LazyFree& lazy_free)
+                     LazyFree& lazy_free, RequestTracer& tracer)
     : settings_(settings),
       stats_(stats),
       clock_(clock),
@@ -25,7 +25,7 @@ ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView&
       budget_(stats),
       sockets_(poller.epoll_descriptor(), settings, stats, clock),
       limits_({*this, by_id_, settings, stats, clock}),
-      held_({*this, by_id_, write_queue_, stats, clock, [this] { completions_.finish_all(); },
+      held_({*this, by_id_, write_queue_, stats, clock, tracer, [this] { completions_.finish_all(); },
              [this](Connection& connection) { writer_.write(connection); }}),
       offload_({sockets_, write_queue_, limits_, held_, dispatcher, settings, clock}),
       writer_({*this, sockets_, write_queue_, run_queue_, budget_, limits_, held_, offload_, stats}),

@@ -58,7 +58,7 @@ struct Accepted {
 class ClientSet final : public Sessions {
   public:
     ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView& settings, Stats& stats, const Clock& clock,
-              LazyFree& lazy_free);
+              LazyFree& lazy_free, RequestTracer& tracer);
     ~ClientSet();
 
     // Takes over an accepted, non-blocking socket.

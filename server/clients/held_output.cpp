@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "server/clients/write_queue.h"
+#include "server/core/request_tracer.h"
 #include "server/metrics/stats.h"
 #include "server/net/tls_channel.h"
 
@@ -55,6 +56,7 @@ std::size_t HeldOutput::bytes_before_holds(Connection& connection) {
     decide(connection);
     const std::size_t bytes =
         connection.reply_marks.may_go(durable_offset_, connection.bytes_out, connection.output.bytes());
+    deps_.tracer.update_held(connection);
     if (connection.unconfirmed.empty()) return bytes;
     return std::min<std::size_t>(bytes, connection.unconfirmed.first().begin - connection.bytes_out);
 }
@@ -79,10 +81,12 @@ void HeldOutput::replace_failed(Connection& connection) {
         if (is_for_voters)
             deps_.stats.consistency.levels[static_cast<std::size_t>(hold.level)].uncertain += hold.replies;
         const std::uint64_t new_end = connection.bytes_out + front.bytes();
+        RequestTracer::replace_held(connection, hold.begin, hold.end, new_end, error);
         connection.reply_marks.replace(hold.begin, hold.end, new_end);
         replies.remove_first();
         replies.shift(new_end - hold.end);
     }
+    if (!connection.has_held_output()) deps_.tracer.update_held(connection);  // or sendable_bytes() does
     if (front.empty()) return;
     front.append(std::move(connection.output));
     connection.output.swap(front);
@@ -138,7 +142,10 @@ void HeldOutput::set_committed(const repl::Watermark& committed) {
 }
 
 void HeldOutput::release_held() {
-    for (const auto& [id, connection] : deps_.connections) connection->reply_marks.clear();
+    for (const auto& [id, connection] : deps_.connections) {
+        connection->reply_marks.clear();
+        deps_.tracer.update_held(*connection);
+    }
     resume_unblocked();
 }
 
@@ -162,6 +169,7 @@ void HeldOutput::refuse(Connection& connection, const Error& refusal) {
     const bool in_part = sendable_bytes(connection) > 0;  // the socket has not accepted the earlier output yet
     const bool wrote = connection.reply_marks.has_answers();
     const bool is_uncertain = !connection.unconfirmed.empty();  // the voters may have the write
+    deps_.tracer.fail_held(connection, is_uncertain ? Bytes{kUncertain.text} : refusal.text());
     connection.reply_marks.clear();
     connection.unconfirmed.clear();
     if (in_part || connection.writes || (connection.tls != nullptr && connection.tls->unsent()))

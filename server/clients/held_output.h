@@ -26,6 +26,7 @@
 
 namespace keel {
 
+class RequestTracer;
 class WriteQueue;
 struct Stats;
 
@@ -37,6 +38,7 @@ class HeldOutput final : public HeldReplies {
         WriteQueue& write_queue;
         Stats& stats;
         const Clock& clock;
+        RequestTracer& tracer;
         // Only refuse_held() calls these.
         std::function<void()> finish_io_jobs;
         std::function<void(Connection&)> write_now;

@@ -209,13 +209,8 @@ void RequestBatch::prepare() {
     prefetch.fetch();
 }
 
-void RequestBatch::run() {
-    // Drop the requests of clients that were closed after they were read.
-    if (std::exchange(has_removed_, false))
-        std::erase_if(items_, [](const Item& item) { return item.connection == nullptr; });
-    if (items_.empty()) return;
-    prepare();
-    deps_.dispatcher.begin_laps();
+template <bool kSelectsTraces>
+[[gnu::always_inline]] inline void RequestBatch::execute_items() {
     for (Item& item : items_) {
         Connection* const connection = item.connection;
         if (connection == nullptr || stopped_) continue;
@@ -223,7 +218,9 @@ void RequestBatch::run() {
         if (session.closing || session.close_after_reply) continue;
         running_item_ = &item;
         running_ = connection;
-        const Ran ran = deps_.dispatcher.execute(session, item.call);
+        TraceHooks& traces = deps_.dispatcher.traces();
+        const Ran ran = kSelectsTraces && traces.select() ? traces.execute_selected(session, item.call)
+                                                          : deps_.dispatcher.execute(session, item.call);
         running_ = nullptr;
         deps_.write_queue.add(*connection);
         if (ran == Ran::parked) [[unlikely]] {
@@ -243,6 +240,21 @@ void RequestBatch::run() {
         // The client shut down its sending side before the command ran, so no event will report its disconnection.
         if (session.parked == Parked::blocked && session.ended && !session.is_slicing) deps_.sessions.close(session);
     }
+}
+
+[[gnu::noinline]] void RequestBatch::execute_items_with_traces() { execute_items<true>(); }
+
+void RequestBatch::run() {
+    // Drop the requests of clients that were closed after they were read.
+    if (std::exchange(has_removed_, false))
+        std::erase_if(items_, [](const Item& item) { return item.connection == nullptr; });
+    if (items_.empty()) return;
+    prepare();
+    deps_.dispatcher.begin_laps();
+    if (deps_.dispatcher.traces().is_selecting())
+        execute_items_with_traces();
+    else [[likely]]
+        execute_items<false>();
     deps_.dispatcher.end_batch();
     items_.clear();
     words_.clear();

@@ -104,6 +104,9 @@ class RequestBatch {
     std::size_t add_plain(Connection& connection, Bytes input);
     void keep_rest(Connection& connection, Bytes rest);
     void prepare();
+    template <bool kSelectsTraces>
+    void execute_items();
+    void execute_items_with_traces();
     bool run_before(Bytes rest);
     void look_ahead(const Connection& connection);
     void take_back(Connection& connection, std::size_t from);

@@ -10,6 +10,7 @@
 #include "datatypes/command/help.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_node.h"
+#include "server/core/request_tracer.h"
 #include "server/replication/primary_connection.h"
 #include "server/server.h"
 #include "server/session/client_filter.h"
@@ -126,6 +127,16 @@ Status ClientCommands::no_evict(Context& cx) {
 // CLIENT NO-TOUCH ON | OFF
 Status ClientCommands::no_touch(Context& cx) {
     KEEL_TRY(read_switch(cx, session_of(cx).no_touch));
+    cx.reply().ok();
+    return {};
+}
+
+// CLIENT TRACEPARENT value
+Status ClientCommands::traceparent(Context& cx) {
+    const std::optional<TraceContext> parent = parse_traceparent(cx.args.next<Bytes>());
+    if (!parent) return Error{"ERR Invalid traceparent. Expected 00-<trace id>-<span id>-<flags> in lowercase hex"};
+    set_trace_parent(session_of(cx), *parent);
+    if (server_.dispatcher.is_nested()) server_.dispatcher.traces().trace_running_exec();
     cx.reply().ok();
     return {};
 }
@@ -363,6 +374,16 @@ std::span<const CommandSpec> ClientCommands::rows() {
          .complexity = "O(1)",
          .summary = "Stops this connection's commands from updating the LRU and LFU data of keys.",
          .syntax = "(ON|OFF)"},
+        {.name = "traceparent",
+         .run = method<&C::traceparent>,
+         .arity = exactly(3),
+         .flags = Flag::noscript | Flag::loading | Flag::stale,
+         .categories = Category::connection,
+         .group = Group::connection,
+         .since = "0.1.0",
+         .complexity = "O(1)",
+         .summary = "Makes the next request, or the enclosing transaction, part of a W3C trace.",
+         .syntax = "value"},
         {.name = "pause",
          .run = method<&C::pause>,
          .arity = at_least(3),

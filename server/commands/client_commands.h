@@ -29,6 +29,7 @@ class ClientCommands {
     Status reply(Context& cx);
     Status no_evict(Context& cx);
     Status no_touch(Context& cx);
+    Status traceparent(Context& cx);
     Status import_source(Context& cx);
     Status get_redirection(Context& cx);
     Status tracking(Context& cx);

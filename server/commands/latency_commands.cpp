@@ -5,6 +5,7 @@
 
 #include "conf/settings/observation.h"
 #include "datatypes/command/help.h"
+#include "server/core/request_tracer.h"
 #include "server/metrics/latency_report.h"
 #include "server/server.h"
 
@@ -35,6 +36,41 @@ std::size_t reply_family(Reply& reply, const Command& command) {
     std::size_t shown = reply_histogram(reply, command) ? 1 : 0;
     for (const auto& sub : command.subcommands()) shown += reply_histogram(reply, *sub) ? 1 : 0;
     return shown;
+}
+
+void reply_request_trace(Reply& reply, const RequestTrace& trace) {
+    const auto number = [&reply](Bytes name, auto value) {
+        reply.bulk(name);
+        reply.integer(static_cast<std::int64_t>(value));
+    };
+    const auto text = [&reply](Bytes name, Bytes value) {
+        reply.bulk(name);
+        reply.bulk(value);
+    };
+    reply.map(14);
+    text("command", trace.command);
+    number("start_usec", trace.start_us);
+    number("duration_usec", trace.duration_ns / 1000);
+    reply.bulk("phases");
+    reply.array(trace.phases.size());
+    for (const PhaseSpan& span : trace.phases) {
+        const std::uint64_t offset_us = span.offset_ns / 1000;
+        reply.array(3);
+        number(phase_name(span.phase), offset_us);
+        reply.integer(static_cast<std::int64_t>((span.offset_ns + span.duration_ns) / 1000 - offset_us));
+    }
+    text("error", trace.error_code);
+    number("db", trace.db);
+    reply.bulk("keys");
+    reply.array(trace.keys.size());
+    for (const std::string& key : trace.keys) reply.bulk(key);
+    number("client_id", trace.client_id);
+    text("client_addr", trace.client_address);
+    text("client_name", trace.client_name);
+    text("user", trace.user);
+    text("trace_id", fmt::format("{:016x}{:016x}", trace.context.trace_id[0], trace.context.trace_id[1]));
+    text("span_id", fmt::format("{:016x}", trace.context.span_id));
+    text("parent_span_id", trace.parent_span_id == 0 ? "" : fmt::format("{:016x}", trace.parent_span_id));
 }
 
 }  // namespace
@@ -87,6 +123,7 @@ Status LatencyCommands::doctor(Context& cx) {
 
 // LATENCY RESET [event [event ...]]
 Status LatencyCommands::reset(Context& cx) {
+    if (!cx.args.more()) server_.tracer->clear_slowest();
     std::size_t gone = cx.args.more() ? 0 : server_.latency.reset({});
     for (const Bytes event : cx.args.rest()) gone += event.empty() ? 0 : server_.latency.reset(event);
     cx.reply().integer(static_cast<std::int64_t>(gone));
@@ -104,6 +141,18 @@ Status LatencyCommands::histogram(Context& cx) {
         if (const Command* command = cx.registry.find_full(name)) shown += reply_family(cx.reply(), *command);
     }
     map.end(shown);
+    return {};
+}
+
+// LATENCY REQUESTS [count]
+Status LatencyCommands::requests(Context& cx) {
+    constexpr std::int64_t kDefaultCount = 10;
+    const std::int64_t count = cx.args.more() ? cx.args.next<std::int64_t>() : kDefaultCount;
+    KEEL_TRY(cx.args.done());
+    if (count < -1) return Error{"ERR count should be greater than or equal to -1"};
+    const auto traces = server_.tracer->slowest(count < 0 ? SlowestRequests::kCapacity : static_cast<std::size_t>(count));
+    cx.reply().array(traces.size());
+    for (const RequestTrace* trace : traces) reply_request_trace(cx.reply(), *trace);
     return {};
 }
 
@@ -170,6 +219,16 @@ std::span<const CommandSpec> LatencyCommands::rows() {
          .complexity = "O(N) where N is the number of commands with latency information being retrieved.",
          .summary = "Returns cumulative latency histograms of commands.",
          .syntax = "[command [command ...]]",
+         .tips = kShown},
+        {.name = "requests",
+         .run = method<&C::requests>,
+         .arity = at_least(2),
+         .flags = kFlags,
+         .group = Group::server,
+         .since = "0.1.0",
+         .complexity = "O(N) where N is the number of requests returned.",
+         .summary = "Returns the slowest recent requests, with the time that each spent executing and waiting.",
+         .syntax = "[count:integer]",
          .tips = kShown},
         help_row(Group::server, "2.8.13"),
     };

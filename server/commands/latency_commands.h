@@ -20,6 +20,7 @@ class LatencyCommands {
     Status doctor(Context& cx);
     Status reset(Context& cx);
     Status histogram(Context& cx);
+    Status requests(Context& cx);
 
   private:
     Server& server_;

@@ -3,12 +3,38 @@
 
 #include "protocol/base/check.h"
 #include "protocol/resp/errors.h"
+#include "server/core/request_tracer.h"
+#include "server/metrics/cycle_clock.h"
 
 namespace keel {
 
 namespace {
 constexpr ErrorText kRoleChanged{
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"};
+
+RequestPhase phase_for(WaitReason reason) {
+    switch (reason) {
+        case WaitReason::keys: return RequestPhase::keys;
+        case WaitReason::acknowledgements: return RequestPhase::acknowledgements;
+        case WaitReason::migration: return RequestPhase::migration;
+        case WaitReason::locked_keys: return RequestPhase::locked_keys;
+        case WaitReason::key_load: return RequestPhase::cold_value;
+        case WaitReason::store_load: return RequestPhase::database;
+        case WaitReason::store_job: return RequestPhase::store_job;
+        case WaitReason::store_sync: return RequestPhase::store_sync;
+        case WaitReason::read_view: return RequestPhase::read_view;
+        case WaitReason::sliced_reply: return RequestPhase::sliced_reply;
+        case WaitReason::precomputation: return RequestPhase::precomputation;
+        case WaitReason::session_read: return RequestPhase::session_read;
+        case WaitReason::slot_order: return RequestPhase::slot_order;
+        case WaitReason::slot_handover: return RequestPhase::slot_handover;
+        case WaitReason::state_file: return RequestPhase::state_file;
+        case WaitReason::sites: return RequestPhase::sites;
+        case WaitReason::site_request: return RequestPhase::site_request;
+        case WaitReason::shutdown: return RequestPhase::shutdown;
+    }
+    return RequestPhase::queue;
+}
 }  // namespace
 
 void Waiters::suspend(Session& session, WaitOptions options) {
@@ -22,6 +48,7 @@ void Waiters::suspend(Session& session, WaitOptions options) {
     session.parked = Parked::blocked;
     session.is_slicing = wait->options.reason == WaitReason::sliced_reply;
     session.waiting_bytes = sizeof(Wait) + wait->options.memory_bytes;
+    if (session.trace) tracer_.enter(session, phase_for(wait->options.reason), CycleClock::ticks());
 }
 
 void Waiters::defer(Session& session, WaitReason reason) {
@@ -33,6 +60,7 @@ void Waiters::readmit(std::uint64_t session_id) {
     const WaitPtr wait = find(session_id);
     if (!wait) return;
     remove(*wait);
+    tracer_.enter(wait->session, RequestPhase::queue, CycleClock::ticks());
     if (!wait->session.closing) sessions_.wake(wait->session);
 }
 
@@ -52,7 +80,9 @@ bool Waiters::retry(std::uint64_t session_id, Call& call) {
     KEEL_CHECK(wait != nullptr);
     Session& session = wait->session;
     session.parked = Parked::no;
+    const std::uint64_t resumed_ticks = CycleClock::ticks();
     executor_.execute_again(session, call);
+    finish_trace(session, resumed_ticks);
     sessions_.wrote_to(session);
     if (find(session_id) != wait) return false;  // the client was closed meanwhile, or has another wait
     if (session.parked == Parked::blocked) return true;
@@ -110,6 +140,11 @@ void Waiters::on_disconnect(Session& session) {
     if (wait->options.on_cancel) wait->options.on_cancel(true);
 }
 
+RequestPhase Waiters::phase_of(const Session& session) const {
+    const auto found = by_session_.find(session.id);
+    return found == by_session_.end() ? RequestPhase::queue : phase_for(found->second->options.reason);
+}
+
 Waiters::WaitPtr Waiters::find(std::uint64_t session_id) const {
     const auto found = by_session_.find(session_id);
     return found == by_session_.end() ? nullptr : found->second;
@@ -141,9 +176,18 @@ void Waiters::remove(const Wait& wait) {
 void Waiters::resume(Session& session, absl::FunctionRef<void(Reply&)> write) {
     if (session.closing) return;
     session.parked = Parked::no;
+    const std::uint64_t resumed_ticks = CycleClock::ticks();
     executor_.answer_late(session, write);
+    finish_trace(session, resumed_ticks);
     sessions_.wrote_to(session);
     sessions_.wake(session);
+}
+
+// An attempt after which the client still waits is part of the wait.
+void Waiters::finish_trace(Session& session, std::uint64_t resumed_ticks) {
+    if (!session.trace || session.parked == Parked::blocked) return;
+    tracer_.enter(session, RequestPhase::execution, resumed_ticks);
+    tracer_.finish(session, CycleClock::ticks());
 }
 
 void Waiters::cancel_with(const Wait& wait, absl::FunctionRef<void(Reply&)> write) {

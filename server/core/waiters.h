@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Suspends clients whose command cannot reply yet, and resumes them. A feature keeps only its wake-up condition; timeouts,
-// CLIENT UNBLOCK, disconnects, role changes, memory accounting and `blocked_clients` are handled here.
+// CLIENT UNBLOCK, disconnects, role changes, memory accounting, tracing and `blocked_clients` are handled here.
 //
 //     suspend() ─> blocked ─┬─ reply(), retry() ───────────────────────────────> the feature ends the wait
 //                           ├─ timeout, CLIENT UNBLOCK ─ on_cancel ─> timeout_reply, or UNBLOCKED
@@ -35,12 +35,16 @@
 
 namespace keel {
 
+class RequestTracer;
+enum class RequestPhase : std::uint8_t;
+
 enum class WaitReason : std::uint8_t {
     keys,              // BLPOP, XREAD BLOCK and the like
     acknowledgements,  // WAIT, WAITAOF
     migration,         // MIGRATE
     locked_keys,       // a request that has not started, for a MIGRATE of its keys
-    key_load,          // a request that has not started, for values that are not in memory
+    key_load,          // a request that has not started, for cold values
+    store_load,        // a request that has not started, for the database of a backing store
     store_job,         // STORE NEXT
     store_sync,        // STORE SYNC
     read_view,         // a write that has not started, for a snapshot or a sliced command
@@ -75,8 +79,8 @@ struct WaitOptions {
 
 class Waiters {
   public:
-    Waiters(Sessions& sessions, Executor& executor, const Clock& clock)
-        : sessions_(sessions), executor_(executor), clock_(clock) {}
+    Waiters(Sessions& sessions, Executor& executor, RequestTracer& tracer, const Clock& clock)
+        : sessions_(sessions), executor_(executor), tracer_(tracer), clock_(clock) {}
 
     // ---- For features
 
@@ -115,6 +119,8 @@ class Waiters {
     void on_disconnect(Session& session);
 
     [[nodiscard]] bool any(WaitReason reason) const { return !by_reason_[static_cast<std::size_t>(reason)].empty(); }
+    // How the session's wait appears in a trace.
+    [[nodiscard]] RequestPhase phase_of(const Session& session) const;
     [[nodiscard]] std::size_t count() const { return by_session_.size(); }
     [[nodiscard]] std::size_t timeout_count() const { return timeouts_.size(); }
 
@@ -136,10 +142,12 @@ class Waiters {
     void check_all(WaitReason reason);
     void remove(const Wait& wait);
     void resume(Session& session, absl::FunctionRef<void(Reply&)> write);
+    void finish_trace(Session& session, std::uint64_t resumed_ticks);
     void cancel_with(const Wait& wait, absl::FunctionRef<void(Reply&)> write);
 
     Sessions& sessions_;
     Executor& executor_;
+    RequestTracer& tracer_;
     const Clock& clock_;
     std::uint64_t next_ticket_ = 1;
     std::unordered_map<std::uint64_t, WaitPtr> by_session_;

@@ -2,6 +2,7 @@
 //
 // INFO commandstats, errorstats, latencystats: what is counted for each command and each error.
 #include "conf/settings/observation.h"
+#include "server/core/request_tracer.h"
 #include "server/info/sections.h"
 #include "server/server.h"
 
@@ -18,6 +19,15 @@ std::string percentile_text(double percentile) {
 }
 
 double microseconds(std::uint64_t ns) { return static_cast<double>(ns) / 1000; }
+
+void report_request_waits(const RequestTracer& tracer, MetricSink& out) {
+    out.sample("keel_request_traces_dropped_total", {}, tracer.dropped());
+    for (std::size_t i = 0; i < kRequestPhaseCount; ++i) {
+        const auto phase = static_cast<RequestPhase>(i);
+        const RequestTracer::WaitTimes& times = tracer.wait_times(phase);
+        if (!times.steps.empty()) out.waits(phase_name(phase), times.steps, times.total_ns);
+    }
+}
 
 }  // namespace
 
@@ -48,6 +58,7 @@ void error_stats(const Server& server, MetricSink& out) {
 }
 
 void latency_stats(const Server& server, MetricSink& out) {
+    report_request_waits(*server.tracer, out);
     if (!server.settings.latency.tracking) return;
     server.registry.each([&](const Command& command) {
         const std::uint64_t* steps = command.stats.histogram.get();

@@ -44,20 +44,28 @@ void write_family_header(std::string& out, MetricId id) {
                    help_text(id.description()), origin, prometheus_type(id->kind));
 }
 
-void write_sum_and_count(std::string& out, Bytes name, Bytes labels, std::uint64_t total_ns, std::uint64_t calls) {
+struct HistogramScale {
+    double unit_us;
+    std::uint64_t last_bucket_us;
+};
+constexpr HistogramScale kCommandScale{.unit_us = 1, .last_bucket_us = std::uint64_t{1} << 20};
+constexpr HistogramScale kWaitScale{.unit_us = 1e6, .last_bucket_us = std::uint64_t{1} << 22};
+
+void write_sum_and_count(std::string& out, Bytes name, Bytes labels, std::uint64_t total_ns, std::uint64_t calls,
+                         HistogramScale scale = kCommandScale) {
     fmt::format_to(std::back_inserter(out), "{0}_sum{{{1}}} {2}\n{0}_count{{{1}}} {3}\n", name, labels,
-                   static_cast<double>(total_ns) / 1000, calls);
+                   static_cast<double>(total_ns) / (1000 * scale.unit_us), calls);
 }
 
 // Every command has the same buckets, so that PromQL can add them up. A step counts toward the first bucket that
 // contains all of it, as in LATENCY HISTOGRAM.
-void write_buckets(std::string& out, Bytes name, Bytes labels, const LatencySteps& steps) {
-    constexpr std::uint64_t kLastBucketUs = std::uint64_t{1} << 20;
+void write_buckets(std::string& out, Bytes name, Bytes labels, const LatencySteps& steps, HistogramScale scale) {
     std::uint64_t calls = 0;
     std::size_t step = 0;
-    for (std::uint64_t us = 1; us <= kLastBucketUs; us *= 2) {
+    for (std::uint64_t us = 1; us <= scale.last_bucket_us; us *= 2) {
         while (LatencyHistogram::upper_ns(step) <= us * 1000) calls += steps[step++];
-        fmt::format_to(std::back_inserter(out), "{}_bucket{{{},le=\"{}\"}} {}\n", name, labels, us, calls);
+        fmt::format_to(std::back_inserter(out), "{}_bucket{{{},le=\"{}\"}} {}\n", name, labels,
+                       static_cast<double>(us) / scale.unit_us, calls);
     }
     fmt::format_to(std::back_inserter(out), "{}_bucket{{{},le=\"+Inf\"}} {}\n", name, labels,
                    LatencyHistogram::count(steps.data()));
@@ -103,10 +111,16 @@ void MetricSamples::latencies(Bytes command, std::span<const std::uint64_t> step
     steps_.insert(steps_.end(), steps.begin(), steps.end());
 }
 
+void MetricSamples::waits(Bytes reason, std::span<const std::uint64_t> steps, std::uint64_t total_ns) {
+    waits_.push_back({store({{"reason", reason}}), 0, {steps_.size(), steps.size()}, total_ns});
+    steps_.insert(steps_.end(), steps.begin(), steps.end());
+}
+
 std::string MetricSamples::prometheus_text() const {
     std::string out;
     write_samples(out);
     if (!latencies_.empty()) write_latencies(out);
+    if (!waits_.empty()) write_waits(out);
     return out;
 }
 
@@ -140,7 +154,7 @@ void MetricSamples::write_latencies(std::string& out) const {
         std::copy_n(&steps_[command.steps.first], command.steps.size, &steps[command.first_step]);
         const Bytes labels = labels_of(command.labels);
         const std::uint64_t calls = LatencyHistogram::count(steps.data());
-        write_buckets(out, kHistogram->name, labels, steps);
+        write_buckets(out, kHistogram->name, labels, steps, kCommandScale);
         write_sum_and_count(out, kHistogram->name, labels, command.total_ns, calls);
         // redis_exporter's `quantile` is the percentile, such as 99.9, and dashboards select by it.
         for (const double percentile : percentiles_) {
@@ -151,6 +165,19 @@ void MetricSamples::write_latencies(std::string& out) const {
         write_sum_and_count(summaries, kSummary->name, labels, command.total_ns, calls);
     }
     out += summaries;
+}
+
+void MetricSamples::write_waits(std::string& out) const {
+    constexpr MetricId kHistogram{"keel_request_wait_seconds"};
+    write_family_header(out, kHistogram);
+    for (const Latencies& reason : waits_) {
+        LatencySteps steps{};
+        std::copy_n(&steps_[reason.steps.first], reason.steps.size, steps.begin());
+        const Bytes labels = labels_of(reason.labels);
+        write_buckets(out, kHistogram->name, labels, steps, kWaitScale);
+        write_sum_and_count(out, kHistogram->name, labels, reason.total_ns, LatencyHistogram::count(steps.data()),
+                            kWaitScale);
+    }
 }
 
 }  // namespace keel

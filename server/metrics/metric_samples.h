@@ -18,6 +18,7 @@ class MetricSamples final : public MetricSink {
     explicit MetricSamples(std::vector<double> percentiles);
 
     void latencies(Bytes command, std::span<const std::uint64_t> steps, std::uint64_t total_ns) override;
+    void waits(Bytes reason, std::span<const std::uint64_t> steps, std::uint64_t total_ns) override;
 
     // In Prometheus' text format, version 0.0.4. Of samples with the same name and labels, only the first is written.
     [[nodiscard]] std::string prometheus_text() const;
@@ -45,10 +46,12 @@ class MetricSamples final : public MetricSink {
     [[nodiscard]] Bytes labels_of(Range range) const { return Bytes{labels_}.substr(range.first, range.size); }
     void write_samples(std::string& out) const;
     void write_latencies(std::string& out) const;
+    void write_waits(std::string& out) const;
 
     std::vector<double> percentiles_;
     std::vector<Sample> samples_;
     std::vector<Latencies> latencies_;
+    std::vector<Latencies> waits_;
     std::string labels_;  // name="value",name="value"
     std::vector<std::uint64_t> steps_;
 };

@@ -74,6 +74,8 @@ class MetricSink {
     }
     // The execution times of a command, as the steps of a LatencyHistogram. It yields a histogram and a summary.
     virtual void latencies(Bytes /*command*/, std::span<const std::uint64_t> /*steps*/, std::uint64_t /*total_ns*/) {}
+    // Likewise, the waits of requests for one reason. It yields a histogram.
+    virtual void waits(Bytes /*reason*/, std::span<const std::uint64_t> /*steps*/, std::uint64_t /*total_ns*/) {}
 
   protected:
     explicit MetricSink(bool wants_lines) : wants_lines_(wants_lines) {}

@@ -30,6 +30,7 @@ void CallRecorder::update_thresholds() {
     if (slow_us >= 0) slow_threshold_ns_ = static_cast<std::uint64_t>(slow_us) * 1000;
     if (latency_ms > 0)
         slow_threshold_ns_ = std::min(slow_threshold_ns_, static_cast<std::uint64_t>(latency_ms) * 1'000'000);
+    slow_threshold_ns_ = std::min(slow_threshold_ns_, server_.dispatcher.traces().threshold_ns());
     if (server_.hot_keys.active() || (server_.cluster && server_.settings.cluster.slot_stats)) slow_threshold_ns_ = 0;
     if (server_.hot_key_sampler.is_sampling()) slow_threshold_ns_ = 0;
     if (server_.audit.is_on()) slow_threshold_ns_ = 0;

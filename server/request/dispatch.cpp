@@ -42,6 +42,7 @@ Dispatcher::Dispatcher(Server& server)
           .random = server.random,
           .clock = server.clock},
       admission_(server),
+      traces_(server),
       prefetcher_(server.keyspace) {}
 
 // ---- Ahead ----
@@ -191,6 +192,8 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     if (server_.call_recorder.wants(call, took_ns, replied)) [[unlikely]] {
         server_.call_recorder.record(session, call, took_ns, replied, sliced_ns != 0);
         audit_result(server_, session, call, db, before.errors);
+        if (depth_ == 0 && !replaying_ && !session.holds_reply)
+            traces_.on_result(session, call, {before.ticks, before.errors, db});
         simple_session_ = nullptr;  // the audit log may have begun to refuse commands
     }
     return took_ns;
@@ -234,6 +237,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
 
 // A command that waits is counted once it has its answer.
 [[gnu::noinline]] void Dispatcher::suspend(Session& session, Call& call) {
+    if (!replaying_) traces_.on_wait(session, call, Ran::done);
     audit_blocking(server_, session, call);
     server_.after_command.drain();
     if (server_.keyspace.changes.has_records()) report_key_changes();
@@ -241,7 +245,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
 }
 
 template <Dispatcher::Time time>
-[[gnu::always_inline]] inline void Dispatcher::run(Context& cx, Session& session, Call& call) {
+[[gnu::always_inline]] inline CallStart Dispatcher::run(Context& cx, Session& session, Call& call) {
     const Command& command = *call.command;
     set_request(cx, session, call);
     const bool logged = server_.stream.on() && !replaying_;
@@ -275,6 +279,7 @@ template <Dispatcher::Time time>
     if (logged) server_.stream.end(session, reply_at);
     running_ = outer;
     running_session_ = outer_session;
+    return {before.ticks, before.errors, db};
 }
 
 // A web page can make a browser on this machine send us requests of its own. Their first lines are no commands of
@@ -331,7 +336,8 @@ bool Dispatcher::refuse_browser(Session& session, const Call& call) {
 // Beyond admission, this rules out what execute_checked() and run() handle and execute_simple() does not. NO-TOUCH is
 // among it, because TOUCH overrides that until the next set_session().
 [[gnu::always_inline]] inline bool Dispatcher::allows_simple_run(const Session& session) const {
-    return admission_.admits_simple_commands(session) && session.reply_mode == ReplyMode::on && !session.holds_reply &&
+    return admission_.admits_simple_commands(session) && session.reply_mode == ReplyMode::on &&
+           (!session.holds_reply && !session.traces_next) &&
            !session.is_obeyed && !session.tracker && !session.no_touch && !replaying_ && !server_.monitors.any() &&
            !server_.role.is_replica && !server_.settings.process.import_mode;
 }
@@ -396,6 +402,8 @@ Ran Dispatcher::execute_simple(Session& session, Call& call) {
 
 Ran Dispatcher::execute_checked(Session& session, Call& call) {
     simple_session_ = nullptr;
+    if (session.traces_next) [[unlikely]]
+        return traces_.execute_traced(session, call, false);
     if (call.command == prefix_command_ && has_unparsed_prefix(session, call)) [[unlikely]]
         return execute_prefixed(session, call, false);
     if (call.command == nullptr && refuse_browser(session, call)) [[unlikely]]
@@ -403,6 +411,7 @@ Ran Dispatcher::execute_checked(Session& session, Call& call) {
     const Verdict verdict = admission_.check<Origin::client>(session, call);
     if (verdict == Verdict::wait) [[unlikely]] {
         if (session.asking == Asking::current_request) session.asking = Asking::next_request;  // it is routed again
+        traces_.on_wait(session, call, Ran::parked);
         return Ran::parked;
     }
     begin_reply(session);
@@ -414,9 +423,11 @@ Ran Dispatcher::execute_checked(Session& session, Call& call) {
         server_.pubsub.begin_answer(session);
         moment_us_ = 0;
         ++server_.stats.consistency.requests;
-        run<Time::first>(cx_, session, call);
-        if (session.holds_reply) [[unlikely]]
+        const CallStart start = run<Time::first>(cx_, session, call);
+        if (session.holds_reply) [[unlikely]] {
             server_.consistency.hold(session, &call);
+            traces_.on_result(session, call, start);
+        }
         server_.pubsub.end_answer();
         if (session.tracker) [[unlikely]]
             Tracking::use_up_caching(session, *call.command);
@@ -611,6 +622,7 @@ void Dispatcher::end_replay() {
 }
 
 void Dispatcher::execute_while_busy(Session& session, Call& call) {
+    if (session.traces_next) return static_cast<void>(traces_.execute_traced(session, call, true));
     if (call.command == prefix_command_ && has_unparsed_prefix(session, call))
         return static_cast<void>(execute_prefixed(session, call, true));
     const Verdict verdict = admission_.check<Origin::busy_client>(session, call);

@@ -26,6 +26,7 @@
 #include "server/metrics/cycle_clock.h"
 #include "server/request/admission.h"
 #include "server/request/prefetcher.h"
+#include "server/request/trace_hooks.h"
 #include "server/session/call.h"
 #include "server/session/session.h"
 
@@ -75,6 +76,7 @@ class Dispatcher final : public Executor {
     // ---- Requests of clients
 
     [[nodiscard]] Prefetcher& prefetcher() { return prefetcher_; }
+    [[nodiscard]] TraceHooks& traces() { return traces_; }
     // After Ran::parked: loads the values of a later request too. False if the session does not wait for values.
     bool look_ahead(const Session& session, const Call& call);
 
@@ -84,6 +86,8 @@ class Dispatcher final : public Executor {
         lap_ = CycleClock::ticks();
         simple_session_ = nullptr;
     }
+    // When the last command ended, or begin_laps() was called, in ticks.
+    [[nodiscard]] std::uint64_t lap() const { return lap_; }
     Ran execute(Session& session, Call& call) {
         if (call.is_simple && (&session == simple_session_ || begin_simple_run(session))) [[likely]]
             return execute_simple(session, call);
@@ -124,7 +128,7 @@ class Dispatcher final : public Executor {
     enum class Time : std::uint8_t { first, again, inside };
     [[nodiscard]] DueKeys due_keys_for(const Session& session, const Command& command) const;
     template <Time time>
-    void run(Context& cx, Session& session, Call& call);
+    CallStart run(Context& cx, Session& session, Call& call);
     template <Time time>
     void run_deeper(Session& session, Call& call);
     Status run_with_keys(Context& cx, Session& session, const Call& call, bool is_admitted);
@@ -160,6 +164,7 @@ class Dispatcher final : public Executor {
     const Session* simple_session_ = nullptr;  // of the simple run; null: there is none
     bool checks_each_request_ = false;         // in that run: Admission::depends_on_request()
     bool is_observed_ = false;                 // in that run: AfterCommand::has_observers()
+    TraceHooks traces_;
     Prefetcher prefetcher_;
     const Command* prefix_command_ = nullptr;  // CONSISTENCY
     std::int64_t moment_us_ = 0;        // see moment_us(); 0 until a command inside of the running one asks

@@ -31,6 +31,13 @@ struct Call {
     bool is_oversized = false;      // its arguments alone exceed maxmemory
 };
 
+// The state of a session before a request runs.
+struct CallStart {
+    std::uint64_t ticks = 0;   // of the CycleClock
+    std::uint64_t errors = 0;  // Reply::errors_written()
+    int db = 0;
+};
+
 // What became of a request.
 enum class Ran : std::uint8_t {
     done,    // answered, one way or the other

@@ -52,6 +52,9 @@ class ReplyMarks {
         }
     }
 
+    // Whether any output before byte `end` waits, as of the last may_go().
+    [[nodiscard]] bool holds_before(std::uint64_t end) const { return !marks_.empty() && marks_.front().begin < end; }
+
     // Whether a reply to a write of this client waits.
     [[nodiscard]] bool has_answers() const {
         return std::any_of(marks_.begin(), marks_.end(), [](const Mark& mark) { return mark.answers; });

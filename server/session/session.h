@@ -28,6 +28,7 @@
 namespace keel {
 
 class Command;
+struct SessionTrace;
 namespace acl {
 class User;
 }
@@ -70,15 +71,16 @@ class Session : public Caller {
     bool authenticated = false;
     Reservation reservation = Reservation::none;  // next to `authenticated`, so that one comparison tests both
     bool known = false;         // has been authenticated at some time: RESET leaves that as it is
+    bool reads_replica = false;  // READONLY
     int fd = -1;
     bool unix_socket = false;
     bool loopback = false;
     bool tls = false;
     Asking asking = Asking::no;
-    bool reads_replica = false;  // READONLY
+    bool holds_reply = false;  // of the running or blocked request
+    bool traces_next = false;  // see request/trace_hooks.h; next to `holds_reply`, so that one comparison tests both
     // Its requests are known to be EVENTUAL, and skip the ConsistencyGate. Clear it when the user or a level changes.
     bool is_eventual = false;
-    bool holds_reply = false;  // of the running or blocked request
 
     // How.
     ClientClass client_class = ClientClass::normal;
@@ -133,6 +135,7 @@ class Session : public Caller {
     const SlotFilter* import_slots = nullptr;  // it is the source of an atomic migration of these slots
     InvalidationBacklog invalidations;
     ConsistencyState consistency;
+    std::shared_ptr<SessionTrace> trace;  // RequestTracer's; not shared, but its type is incomplete here
     std::shared_ptr<const acl::User> revoked_user;  // its user before an ACL change ended the session
     std::string name;
     std::string lib_name;

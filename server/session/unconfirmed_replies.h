@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "conf/settings/consistency_level.h"
@@ -42,6 +43,12 @@ class UnconfirmedReplies {
     };
 
     [[nodiscard]] bool empty() const { return holds_.empty(); }
+    [[nodiscard]] std::size_t size() const { return holds_.size() - first_; }
+    // The level of the first hold, if that begins before byte `end`.
+    [[nodiscard]] std::optional<ConsistencyLevel> level_before(std::uint64_t end) const {
+        if (holds_.empty() || holds_[first_].begin + shift_ >= end) return std::nullopt;
+        return holds_[first_].level;
+    }
     [[nodiscard]] std::size_t memory_bytes() const { return holds_.capacity() * sizeof(Hold); }
 
     // Adjacent replies of one iteration share a hold.

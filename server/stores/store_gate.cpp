@@ -48,7 +48,7 @@ Result<Ran> StoreGate::admit(Session& session, Footprint& footprint) {
     }
     if (status && is_loading_for(session)) {
         begin_round(waits_.at(session.id));
-        deps_.waiters.defer(session, WaitReason::key_load);
+        deps_.waiters.defer(session, WaitReason::store_load);
         return Ran::parked;
     }
     if (status) return Ran::done;

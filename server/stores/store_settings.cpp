@@ -70,7 +70,7 @@ Status BackingStores::check_removal(const stores::Store& store) const {
     }
     // An open breaker has only probes. The other waits do not record their store.
     const bool has_loads = store.loads.size() != 0 && !store.loads.is_breaker_open();
-    const bool awaits_fence = store.lacks_fence() && deps.waiters.any(WaitReason::key_load);
+    const bool awaits_fence = store.lacks_fence() && deps.waiters.any(WaitReason::store_load);
     if (has_loads || awaits_fence || (store.writes && (deps.waiters.any(WaitReason::store_sync) || drains_.any())))
         return Error{fmt::format("requests are waiting for backing store '{}'. Stop its clients, and try again", name)};
     return {};

@@ -184,7 +184,7 @@ def locked_keys(start, cleanup):
     return Wait(server, lambda ms: INCREMENT, release=proxy.release, reply=2, has_run=was_incremented(server), others=1)
 
 
-def key_load_from_the_tier(start, cleanup):
+def key_load(start, cleanup):
     server = start(tiers.ROOMY)
     with server.client() as client:
         assert client("HSET", "hash", "count", 1, "padding", tiers.noise(0)) == 2
@@ -197,7 +197,7 @@ def key_load_from_the_tier(start, cleanup):
                 has_run=lambda: run(server, "HGET", "hash", "count") == b"2")
 
 
-def key_load_from_a_store(start, cleanup):
+def store_load(start, cleanup):
     server = start({"backing-store": store_line("s")})
     return Wait(server, lambda ms: ["GET", "s:1"], release=lambda: PlayedConnector(server, "s").answer("VALUE", "row"), reply=b"row",
                 has_run=lambda: "cmdstat_get" in server.info("commandstats"))
@@ -251,7 +251,7 @@ def slot_handover(start, cleanup):
                 has_run=lambda: "errorstat_MOVED" in source.info("errorstats"))
 
 
-DEFERRED = (locked_keys, key_load_from_the_tier, key_load_from_a_store, read_view, precomputation, slot_handover)
+DEFERRED = (locked_keys, key_load, store_load, read_view, precomputation, slot_handover)
 tested = collections.defaultdict(set)  # event: names of reasons
 
 
@@ -262,7 +262,7 @@ def wait(request, start):
 
 
 def reasons(event, *makers):
-    tested[event] |= {maker.__name__.split("_from_")[0] for maker in makers}
+    tested[event] |= {maker.__name__ for maker in makers}
     return pytest.mark.parametrize("wait", makers, indirect=True)
 
 
@@ -416,7 +416,7 @@ def test_a_session_read_completes_with_another_primary(wait):
         assert_completes(wait, client)
 
 
-@reasons("role change", locked_keys, key_load_from_the_tier, read_view, precomputation)
+@reasons("role change", locked_keys, key_load, read_view, precomputation)
 def test_a_deferred_write_is_refused_after_a_role_change(wait):
     with suspended(wait) as (client, _):
         change_role(wait)
@@ -425,7 +425,7 @@ def test_a_deferred_write_is_refused_after_a_role_change(wait):
     assert not wait.has_run()
 
 
-@reasons("role change", key_load_from_a_store)
+@reasons("role change", store_load)
 def test_a_replica_refuses_a_deferred_read_of_a_missing_row(wait):
     with suspended(wait) as (client, _):
         change_role(wait)
@@ -490,7 +490,7 @@ def test_the_command_is_refused_inside_multi(wait):
     assert replies == ["OK", Error("ERR Command not allowed inside a transaction"), ABORTED]
 
 
-@reasons("MULTI", locked_keys, key_load_from_the_tier, key_load_from_a_store, read_view)
+@reasons("MULTI", locked_keys, key_load, store_load, read_view)
 def test_a_transaction_is_deferred_as_a_whole(wait):
     with suspended(wait, [["MULTI"], ["SET", "first", 1], wait.command(LONG_MS), ["EXEC"]]) as (client, _):
         assert run(wait.server, "EXISTS", "first") == 0

@@ -174,6 +174,10 @@ inline constexpr Metric kLatencystats[] = {
     info_only("latency_percentiles_usec_<command>"),
     series(MetricKind::summary, "redis_latency_percentiles_usec", "cmd"),
     series(MetricKind::histogram, "redis_commands_latencies_usec", "cmd"),
+    describe("Duration of the waits of requests, by [phase](../guides/tracing.md)"),
+    series(MetricKind::histogram, "keel_request_wait_seconds", "reason"),
+    describe("Requests that were not traced because too many traced replies were already waiting"),
+    series(MetricKind::counter, "keel_request_traces_dropped_total"),
 };
 
 inline constexpr Metric kKeyspace[] = {

@@ -37,7 +37,7 @@ struct WaitersFixture {
 
     WholeServer keel;
     ManualClock clock;
-    Waiters waiters{keel.server->clients, keel.server->dispatcher, clock};
+    Waiters waiters{keel.server->clients, keel.server->dispatcher, *keel.server->tracer, clock};
     std::map<std::uint64_t, int> sockets;
     std::vector<bool> cancellations;
 };
