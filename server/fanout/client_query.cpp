@@ -8,6 +8,7 @@
 #include "conf/settings/cluster.h"
 #include "datatypes/command/slicer.h"
 #include "protocol/base/number.h"
+#include "server/core/request_tracer.h"
 #include "server/fanout/fanout_service.h"
 #include "server/session/session.h"
 #include "server/storage/command_stream.h"
@@ -43,7 +44,8 @@ Requester requester_of(const Context& cx, FanoutLimit limit) {
             .consistency = consistency_prefix_of(cx),
             .deadline_us = time_after_us(cx.clock.steady_us(), timeout_ms),
             .timeout_error = limit.error,
-            .budget = RequestBudget::at_ceiling(cx)};
+            .budget = RequestBudget::at_ceiling(cx),
+            .trace = trace_context_of(session_of(cx))};
 }
 
 class ClientQuery final : public Coordinator {

@@ -52,6 +52,7 @@ void Round::send(CallId id, const cluster::Node& to, const cluster::Assignment& 
     append_request(call->begin,
                    {"SHARDLINK", "BEGIN", requester_.user ? ':' + *requester_.user : "", integer_text(requester_.db),
                     integer_text(protocol), assignment.encode(), request_.payload});
+    if (requester_.trace) append_request(call->trace, {"SHARDLINK", "TRACE", format_traceparent(*requester_.trace)});
     call->command = command_;
     call->on_progress = [this, id] { on_progress(id); };
     sent_[id] = {call};

@@ -12,6 +12,7 @@
 #include "datatypes/command/fanout.h"
 #include "datatypes/command/request_budget.h"
 #include "server/fanout/shard_links.h"
+#include "server/metrics/request_trace.h"
 
 namespace keel {
 
@@ -24,6 +25,7 @@ struct Requester {
     std::int64_t deadline_us = 0;
     const ErrorText* timeout_error = nullptr;
     std::optional<RequestBudget> budget{};
+    std::optional<TraceContext> trace{};
 };
 
 class Round final : private cluster::Fanout::Transport {

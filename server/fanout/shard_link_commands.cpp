@@ -13,7 +13,7 @@ Status ShardLinkCommands::run(Context& cx) {
     return session_of(cx).authenticated ? errors::kClusterDisabled : errors::kNoAuth;
 }
 
-// BEGIN and END bypass the ACL, because a link has no permissions of its own. They work only after OPEN.
+// BEGIN, TRACE and END bypass the ACL, because a link has no permissions of its own. They work only after OPEN.
 std::span<const CommandSpec> ShardLinkCommands::rows() {
     constexpr Flag kAlways = Flag::noscript | Flag::no_multi | Flag::loading | Flag::stale | Flag::allow_busy;
     constexpr Flag kFraming = kAlways | Flag::no_auth | Flag::skip_monitor | Flag::skip_slowlog;
@@ -37,6 +37,16 @@ std::span<const CommandSpec> ShardLinkCommands::rows() {
          .complexity = "O(N) where N is the size of the arguments",
          .summary = "Sets the user and the slots of the next command on a link.",
          .syntax = "user database:integer protocol:integer assignment payload",
+         .internal = true},
+        {.name = "trace",
+         .run = method<&ShardLinkCommands::run<&ShardSessions::trace>>,
+         .arity = exactly(3),
+         .flags = kFraming,
+         .group = Group::cluster,
+         .since = "0.1.0",
+         .complexity = "O(1)",
+         .summary = "Sets the parent span of the next command on a link.",
+         .syntax = "traceparent",
          .internal = true},
         {.name = "end",
          .run = method<&ShardLinkCommands::run<&ShardSessions::end>>,

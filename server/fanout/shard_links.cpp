@@ -97,12 +97,13 @@ class ShardLinks::Link {
     bool is_abandoned = false;  // cron() has seen that its call is cancelled
 
   private:
-    enum class Awaited : std::uint8_t { auth, open, nothing, begin, reply, end };
+    enum class Awaited : std::uint8_t { auth, open, nothing, begin, trace, reply, end };
 
     void send_call() {
         call->has_ended = !call->on_progress;
         awaited_ = call->has_ended ? Awaited::nothing : Awaited::begin;
-        if (!call->has_ended) socket_->send(std::exchange(call->begin, {}) + *call->command);
+        if (!accepts_traces_) call->trace.clear();
+        if (!call->has_ended) socket_->send(std::exchange(call->begin, {}) + call->trace + *call->command);
     }
 
     Status store(Bytes part) {
@@ -118,14 +119,17 @@ class ShardLinks::Link {
 
     Status handle_reply() {
         framer_ = {};
-        if (control_.starts_with('-')) {
+        if (awaited_ == Awaited::trace) {
+            accepts_traces_ = !control_.starts_with('-');
+        } else if (control_.starts_with('-')) {
             const Bytes error = ReplyCursor{control_}.text();
             return Error{awaited_ < Awaited::nothing ? handshake_failure(error) : std::string{error}};
         }
         switch (awaited_) {
             case Awaited::auth: awaited_ = Awaited::open; break;
             case Awaited::open: send_call(); break;
-            case Awaited::begin: awaited_ = Awaited::reply; break;
+            case Awaited::begin: awaited_ = call->trace.empty() ? Awaited::reply : Awaited::trace; break;
+            case Awaited::trace: awaited_ = Awaited::reply; break;
             case Awaited::reply: awaited_ = Awaited::end; break;
             default:
                 awaited_ = Awaited::nothing;
@@ -138,6 +142,7 @@ class ShardLinks::Link {
 
     const std::unique_ptr<OutgoingLink> socket_;
     Awaited awaited_ = Awaited::nothing;
+    bool accepts_traces_ = true;  // an older release does not, and runs the command anyway
     ReplyFramer framer_;
     std::string control_;  // a reply other than that of the command
 };

@@ -3,7 +3,7 @@
 // The connections on which a coordinator sends requests. Those to its own node are socket pairs, so that every part of a query
 // passes the same admission checks.
 //
-//     [AUTH] ─> SHARDLINK OPEN ─> idle ─> SHARDLINK BEGIN, the command, SHARDLINK END ─> idle ─> closed after a minute
+//     [AUTH] ─> SHARDLINK OPEN ─> idle ─> SHARDLINK BEGIN, [TRACE], the command, END ─> idle ─> closed after a minute
 //
 // Invariants:
 //   1. No command is sent before OPEN has succeeded. Until then it would run as `masteruser`.
@@ -31,6 +31,7 @@ struct ShardCall {
     explicit ShardCall(LazyFree& lazy_free) : reply(lazy_free) {}
 
     std::string begin;                           // the encoded SHARDLINK BEGIN
+    std::string trace;                           // the encoded SHARDLINK TRACE, or empty
     std::shared_ptr<const std::string> command;  // with SHARDLINK END
     std::function<void()> on_progress;           // clear it to cancel the call
 

@@ -8,6 +8,7 @@
 
 #include "server/acl/users.h"
 #include "server/cluster/cluster_node.h"
+#include "server/core/request_tracer.h"
 #include "server/session/sessions.h"
 
 namespace keel {
@@ -189,6 +190,18 @@ Status ShardSessions::begin(Context& cx) {
     Status status = begin_request(cx, found->second);
     if (!status) deps_.clients.close(session, /*politely=*/true);
     return status;
+}
+
+// SHARDLINK TRACE traceparent. The client's user may lack the permission for CLIENT TRACEPARENT.
+Status ShardSessions::trace(Context& cx) {
+    Session& session = session_of(cx);
+    if (!session.authenticated) return errors::kNoAuth;
+    if (request_of(cx) == nullptr) return kNoShardLink;
+    const std::optional<TraceContext> parent = parse_traceparent(cx.args.next<Bytes>());
+    if (!parent) return errors::kSyntax;
+    set_trace_parent(session, *parent);
+    cx.reply().ok();
+    return {};
 }
 
 Status ShardSessions::end(Context& cx) {

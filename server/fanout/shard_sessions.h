@@ -36,6 +36,7 @@ class ShardSessions {
     // The subcommands of SHARDLINK.
     Status open(Context& cx);
     Status begin(Context& cx);
+    Status trace(Context& cx);
     Status end(Context& cx);
 
     void open_local(Session& session);

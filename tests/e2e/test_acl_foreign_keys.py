@@ -144,7 +144,7 @@ SAMPLES = {
 # These need a busy script, a Sentinel, a filter that Valkey has encoded, a feed (test_namespace_feed.py), or a cursor
 # (test_search_server.py).
 ALWAYS_FAILS = {"script|kill", "function|kill", "sentinel", "bf.load", "namespace|feeds", "ft.cursor|read", "ft.cursor|del"}
-ALWAYS_FAILS |= {"shardlink|begin", "shardlink|end"}  # they need a link (test_cluster_fanout.py)
+ALWAYS_FAILS |= {"shardlink|begin", "shardlink|trace", "shardlink|end"}  # they need a link (test_cluster_fanout.py)
 ALWAYS_FAILS |= {"site|wait"}  # it needs a group of sites (test_sites_group.py)
 # Their replies vary although they lack the tip nondeterministic_output. Only the structure is compared.
 VARYING = {"hello", "client|id", "acl|genpass", "lolwut", "role", "memory|usage", "memory|prefixes", "ts.incrby", "ts.decrby"}
