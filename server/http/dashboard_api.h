@@ -20,8 +20,8 @@ class User;
 // /api/status: totals for the charts, the current problems, and replication.
 [[nodiscard]] std::string dashboard_status(const Server& server, const acl::User& user);
 
-// /api/tables: slow commands, hot and big keys, prefixes and slots, as far as the user may see them. Keeps the hot-key
-// sampler and the scan for big keys running.
+// /api/tables: slow commands and requests, hot and big keys, prefixes and slots, as far as the user may see them. Keeps
+// the hot-key sampler and the scan for big keys running.
 [[nodiscard]] std::string dashboard_tables(Server& server, const acl::User& user);
 
 }  // namespace keel

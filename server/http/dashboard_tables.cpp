@@ -4,6 +4,7 @@
 
 #include "server/acl/permitted_keys.h"
 #include "server/cluster/cluster_node.h"
+#include "server/core/request_tracer.h"
 #include "server/http/dashboard_api.h"
 #include "server/http/json_writer.h"
 #include "server/http/permissions.h"
@@ -52,6 +53,40 @@ void write_slow_commands(Server& server, const acl::User& user, JsonWriter& json
                 write_text(entry.client_name);
             });
         }
+    });
+}
+
+void write_request(const RequestTrace& request, const acl::PermittedKeys& permitted, JsonWriter& json) {
+    json.member("command", request.command);
+    json.member("db", request.db);
+    json.member("time_s", request.start_us / 1'000'000);
+    json.member("duration_us", request.duration_ns / 1000);
+    json.member("active_us", request.active_ns / 1000);
+    json.member("error", request.error_code);
+    json.member("client", request.client_address);
+    json.member("client_name", request.client_name);
+    json.member("user", request.user);
+    json.member("trace_id", fmt::format("{:016x}{:016x}", request.context.trace_id[0], request.context.trace_id[1]));
+    json.key("keys").array([&] {
+        if (!permitted.has_all_keys(Use::read)) return;  // a transaction may have keys of several databases
+        for (const std::string& key : request.keys) json.value(key);
+    });
+    json.key("phases").array([&] {
+        for (const PhaseSpan& span : request.phases) {
+            json.object([&] {
+                json.member("name", phase_name(span.phase));
+                json.member("duration_us", span.duration_ns / 1000);
+                json.member("is_idle", is_idle_phase(span.phase));
+            });
+        }
+    });
+}
+
+void write_slow_requests(Server& server, const acl::User& user, JsonWriter& json) {
+    const acl::PermittedKeys permitted = keys_for(server, user, "latency|requests");
+    json.key("rows").array([&] {
+        for (const RequestTrace* const request : server.tracer->slowest(kMaxTableRows))
+            json.object([&] { write_request(*request, permitted, json); });
     });
 }
 
@@ -167,11 +202,9 @@ struct DashboardTable {
 };
 
 constexpr DashboardTable kDashboardTables[] = {
-    {"slowlog", "slowlog|get", write_slow_commands},
-    {"hot_keys", "hotkeys|get", write_hot_keys},
-    {"big_keys", "memory|prefixes", write_big_keys, true},
-    {"prefixes", "memory|prefixes", write_prefixes, true},
-    {"slots", "cluster|slots", write_slot_map},
+    {"slowlog", "slowlog|get", write_slow_commands},       {"slow_requests", "latency|requests", write_slow_requests},
+    {"hot_keys", "hotkeys|get", write_hot_keys},           {"big_keys", "memory|prefixes", write_big_keys, true},
+    {"prefixes", "memory|prefixes", write_prefixes, true}, {"slots", "cluster|slots", write_slot_map},
 };
 
 void write_table(const DashboardTable& table, Server& server, const acl::User& user, JsonWriter& json) {

@@ -15,6 +15,7 @@ from browser import DESKTOP_WIDTH, PHONE_WIDTH, Browser
 from keel import free_port, keel_only, stopped, wait_for
 from levels import call, voter_group
 from model_store import BAD, BEHIND, Fence, start_store
+from otlp_receiver import Parent
 from played_connector import PlayedConnector, store_line
 from site_harness import form_group
 
@@ -130,6 +131,41 @@ def check_page(page, name, failed_polls=False):
     tolerated = r"/api/\w+ - Failed to load resource" + ("" if failed_polls else ".* 503")
     assert [entry for entry in page.console() if not re.search(tolerated, entry["message"])] == []
     page.screenshot(name)
+
+
+def test_phases_of_slow_requests(page, start):
+    server = with_metrics(start)({"trace-key-names": "yes", "trace-slower-than": -1, "backing-store": store_line("s")})
+    add_user(server, MARKUP_USER, "+@all", "~*")
+    add_user(server, "tenant", "+info", "+latency|requests", "~public:*")
+    add_user(server, "monitor", "+info", "+latency", "-latency|requests", "~*")
+    connector = PlayedConnector(server, "s")
+    with server.client() as c:
+        c.pipeline([["AUTH", MARKUP_USER, "secret"], ["CLIENT", "SETNAME", MARKUP_CLIENT]])
+        parent = Parent().send(c, "LLEN", "s:" + MARKUP_KEY)
+        job = connector.take()
+        time.sleep(0.3)
+        assert connector.done(job, "VALUE", "v") == 1 and c.read().code == "WRONGTYPE"
+        for command in ["WAIT", 1, 150], ["DEBUG", "SLEEP", 0.05], ["BLPOP", "jobs", 0.4]:
+            Parent().send(c, *command)
+            c.read()
+    require_login(server).close()
+
+    open_dashboard(page, server, MARKUP_USER)
+    wait_rows(page, "slow_requests", lambda found: len(found) == 4)
+    shown = {row[0].split()[0]: " ".join(row) for row in rows(page, "slow_requests")}
+    assert all(text in shown["LLEN"] for text in (MARKUP_KEY, MARKUP_CLIENT, MARKUP_USER, parent.trace, "WRONGTYPE", "database"))
+    assert "acknowledgements" in shown["WAIT"] and "(idle)" in shown["BLPOP"]
+    requests = page.run("return (await (await fetch(location.origin + '/api/tables')).json()).slow_requests.rows")
+    phases = [phase for request in requests for phase in request["phases"] if not phase["is_idle"]]
+    assert sum(phase["duration_us"] for phase in phases if phase["name"] == "database") >= 290000
+    widths = page.run("return [...document.querySelectorAll('.phase-bar span')].map(x => x.offsetWidth / x.parentNode.offsetWidth)")
+    assert widths == pytest.approx([phase["duration_us"] / requests[0]["active_us"] for phase in phases], abs=0.03)
+    check_page(page, "phases")
+
+    for user, expected in ("tenant", "LLEN"), ("monitor", "+latency|requests"):
+        open_dashboard(page, server, user)
+        page.wait_text("#slow_requests", expected)
+        assert "onerror" not in page.run("return (await fetch(location.origin + '/api/tables')).text()")
 
 
 def test_single_server(page, start):

@@ -14,6 +14,7 @@ import {Namespaces} from "./namespaces.js";
 import {Poller} from "./poller.js";
 import {showProblems} from "./problems.js";
 import {Replication} from "./replication.js";
+import {Requests} from "./requests.js";
 import {Search} from "./search.js";
 import {Sites} from "./sites.js";
 import {SlotMap} from "./slots.js";
@@ -28,6 +29,7 @@ const TABLES_INTERVAL_MS = 5000;
 const activity = new Activity();
 const namespaces = new Namespaces();
 const replication = new Replication();
+const requests = new Requests();
 const search = new Search();
 const sites = new Sites();
 const slotMap = new SlotMap();
@@ -88,6 +90,7 @@ function onTables(tables) {
     document.body.classList.remove("stale-tables");
     setChildren(tablesNote);
     slotMap.update(tables.slots);
+    requests.update(tables.slow_requests);
     workload.update(tables);
 }
 
