@@ -150,7 +150,7 @@ set(KEEL_JOINED_FOLDERS
   "datatypes/timeseries datatypes/timeseries/rdb datatypes/timeseries/rules"
   "persistence persistence/rdb persistence/forkless"
   "cluster/atomic cluster/fanout"
-  "server/fanout server/search"
+  "server/fanout server/search server/otlp"
   "server server/replication server/storage"
   "server/debug server/info server/memory server/metrics server/observers"
   "server/acl server/audit server/core server/process server/session"
@@ -253,10 +253,11 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
         target_compile_options(keel_server PRIVATE -Wno-tsan)  # fences of Asio's, which also locks
       endif()
       # Beast is slow to compile and not on the request path. Alone, it need not be recompiled when server.h changes.
-      set_source_files_properties(server/http/http_server_io.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O1)
+      set_source_files_properties(server/http/http_server_io.cpp server/otlp/http_client_io.cpp
+                                  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O1)
       if(KEEL_SANITIZE)
         keel_set_optimization(keel_server -O0 server_commands server_debug server_http)  # administration
-        set_source_files_properties(server/http/http_server_io.cpp PROPERTIES COMPILE_OPTIONS -O0)
+        set_source_files_properties(server/http/http_server_io.cpp server/otlp/http_client_io.cpp PROPERTIES COMPILE_OPTIONS -O0)
       endif()
       target_sources(keel_server PRIVATE ${KEEL_BUILD_FACTS} ${KEEL_DASHBOARD_SOURCE})
       add_dependencies(keel_server keel_build_facts)

@@ -30,6 +30,7 @@
 #include "server/namespaces/change_feeds.h"
 #include "server/namespaces/namespace_limits.h"
 #include "server/net/tls_channel.h"
+#include "server/otlp/exporter.h"
 #include "server/process/version.h"
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
@@ -114,6 +115,7 @@ std::unique_ptr<BackingStores> make_stores(Server& server) {
                              .replicator = server.replicator,
                              .quorum = server.voter_quorum,
                              .audit = server.audit,
+                             .exporter = *server.exporter,
                              .primary_profile = server.settings_exchange.primary_profile(),
                              .cluster = node,
                              .admit_write = admit_write});
@@ -196,6 +198,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       facts(std::move(process_facts)),
       random(random_seed()),
       tracer(std::make_unique<RequestTracer>(settings.latency.tracing, clock, random_seed())),
+      exporter(std::make_unique<otlp::Exporter>(settings, *tracer, facts.run_id)),
       hot_keys(clock, random),
       dialer(poller, tls, settings.network, settings.tls),
       scheduler(clock, settings.process.hz),
@@ -520,6 +523,7 @@ void Server::reset_statistics() {
     stats.reset();
     tracer->reset_counters();
     keyspace.counters = {};
+    exporter->reset_counters();
     search->reset_counters();
     if (Namespaces* const namespaces = keyspace.namespaces()) namespaces->reset_counters();
     if (tier) tier->reset_counters();

@@ -115,6 +115,9 @@ class RequestTracer;
 class SearchService;
 class SentinelNode;
 class SiteService;
+namespace otlp {
+class Exporter;
+}
 class Tier;
 namespace script {
 struct Scripting;
@@ -133,6 +136,7 @@ struct Server {
     CallLogs call_logs;
     LatencyMonitor latency;
     std::unique_ptr<RequestTracer> tracer;  // never null
+    std::unique_ptr<otlp::Exporter> exporter;  // never null
     HotKeys hot_keys;
     HotKeySampler hot_key_sampler;
     Pause pause;

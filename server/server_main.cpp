@@ -32,6 +32,7 @@
 #include "server/metrics/cycle_clock.h"
 #include "server/namespaces/namespace_settings.h"
 #include "server/net/listener.h"
+#include "server/otlp/exporter.h"
 #include "server/process/build_facts.h"
 #include "server/process/crash_report.h"
 #include "server/process/inherited.h"
@@ -102,11 +103,12 @@ int serve_as_sentinel(Server& server) {
     return end(server);
 }
 
-// Loads the ACL users and the TLS files. Checks the audit settings, and that there is an address to listen on.
+// Loads the ACL users and the TLS files. Checks the audit and OTLP settings, and that there is an address to listen on.
 Status configure_access(Server& server) {
     const SettingsView& settings = server.settings;
     KEEL_TRY(acl::load_users(server.access));
     KEEL_TRY(server.audit.configure());
+    KEEL_TRY(server.exporter->configure());
     const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
     if (no_tcp && settings.network.unix_socket.empty()) return Error{"Configured to not listen anywhere, exiting."};
     if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster || settings.tls.metrics) {

@@ -24,6 +24,7 @@
 #include "server/http/metrics_port.h"
 #include "server/namespaces/namespace_settings.h"
 #include "server/net/listener.h"
+#include "server/otlp/exporter.h"
 #include "server/process/machine_check.h"
 #include "server/process/process.h"
 #include "server/process/start_checks.h"
@@ -288,6 +289,8 @@ void follow_settings(Server& server) {
     apply_now_and_on_change(server, {"maxmemory-policy", "import-mode"}, apply_eviction_settings);
     apply_now_and_on_change(server, {"slowlog-entry-max-argc", "slowlog-entry-max-string-len"}, apply_log_entry_limits);
     apply_now_and_on_change(server, {"rdb-compatible-with"}, warn_of_unsavable_arrays);
+    server.config.on_change({"otlp-endpoint", "otlp-headers", "otlp-resource-attributes", "otlp-ca-cert-file"},
+                            [&server] { return server.exporter->configure(); });
     follow_memory(server);
     follow_clients(server);
     follow_cluster(server);

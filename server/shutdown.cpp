@@ -11,6 +11,7 @@
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
 #include "server/http/metrics_port.h"
+#include "server/otlp/exporter.h"
 #include "server/process/pid_file.h"
 #include "server/process/process.h"
 #include "server/process/signals.h"
@@ -236,6 +237,7 @@ bool Shutdown::finish() {
         remove_pid_file(pid_file_);
     }
     server_.replicator.end();
+    server_.exporter->flush();
     log_warning("keel is now ready to exit, bye bye...");
     if (server_.tier) server_.tier->file().unlink();  // last: its file system may hang
     return whole;

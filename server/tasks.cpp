@@ -11,6 +11,7 @@
 #include "server/fanout/fanout_service.h"
 #include "server/http/metrics_port.h"
 #include "server/namespaces/namespace_limits.h"
+#include "server/otlp/exporter.h"
 #include "server/process/crash_report.h"
 #include "server/replication/stranded_clients.h"
 #include "server/search/search_service.h"
@@ -205,6 +206,7 @@ void schedule_periodic_tasks(Server& server) {
     scheduler.add_periodic([&server] {
         server.tls.cron(server.settings.tls, server.keyspace.now());
         server.metrics_port->refresh();
+        server.exporter->cron(server.clock.steady_us());
     });
     scheduler.add_periodic([&server] {
         if (!server.hot_key_sampler.is_running()) return;

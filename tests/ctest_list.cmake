@@ -337,7 +337,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
              test_replication_client_kill test_reserved_connections test_diverged_voters
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
-             test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_apply_queue test_stranded_clients
+             test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_otlp_export test_apply_queue test_stranded_clients
              test_tier_faults test_tier_timeout test_tier_loading test_tier_persistence test_tier_capacity test_sites_storage
              test_sites_commands test_sites_guards
              test_precomputed_commands test_large_writes test_cluster_fanout test_search_cluster_queries test_search_commands)

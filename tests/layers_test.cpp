@@ -48,7 +48,7 @@ constexpr std::array<std::string_view, 14> kSearchLayers = {"versions", "text", 
 // the wiring, and may include all of them.
 constexpr std::array<std::string_view, 20> kServerLayers = {
     "metrics", "process",          "net",    "session", "acl",         "audit",
-    "core",    "memory observers", "script", "storage", "replication", "sentinel cluster tier stores namespaces sites",
+    "core",    "memory observers otlp", "script", "storage", "replication", "sentinel cluster tier stores namespaces sites",
     "fanout",  "search",
     "request", "clients",          "info",   "http",    "debug",       "commands"};
 constexpr std::array<std::string_view, 5> kUsersOfServer = {"request", "info", "http", "debug", "commands"};

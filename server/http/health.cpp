@@ -19,6 +19,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/http/site_problems.h"
 #include "server/info/info.h"
+#include "server/otlp/exporter.h"
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
@@ -48,6 +49,9 @@ void check_process(const Server& server, Problems& out) {
     if (server.audit.last_write_failed())
         out.push_back({"audit_write_failed", kCritical, "The audit log cannot be written.",
                        "See the server log for the error. Free disk space or fix the permissions of audit-file."});
+    if (server.exporter->is_failing())
+        out.push_back({"trace_export_failed", kWarning, "Traces cannot be exported.",
+                       "See the server log for the error. Check the collector and otlp-endpoint."});
 }
 
 void check_certificates(const Server& server, Problems& out) {

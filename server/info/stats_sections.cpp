@@ -5,6 +5,7 @@
 
 #include "replication/node.h"
 #include "server/info/sections.h"
+#include "server/otlp/exporter.h"
 #include "server/server.h"
 
 namespace keel::info {
@@ -158,6 +159,7 @@ void stats(const Server& server, MetricSink& out) {
     write_denied(stats, out);
     write_loop(stats, out);
     write_requests(stats, out);
+    server.exporter->report(out);
     out.field("audit_lines", server.audit.written_lines());
     out.field("audit_dropped_lines", server.audit.dropped_lines());
     out.status("audit_last_write_status", !server.audit.last_write_failed());

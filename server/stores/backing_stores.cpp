@@ -105,6 +105,7 @@ void BackingStores::settle() {
     for (stores::Store& store : all()) {
         store.loads.tick(settled_us_, deps.pause.active());
         if (store.writes && is_serving()) store.writes->writer.tick(settled_us_, deps.pause.active());
+        if (!store.traces.empty()) store.traces.sweep(settled_us_);
         report_breaker(store);
     }
     resume_clients();
@@ -174,6 +175,7 @@ void BackingStores::on_disconnect(const Session& session) {
         if (store.connectors.erase(session.id) == 0) continue;
         store.loads.on_connector_lost(session.id);
         if (store.writes) store.writes->writer.on_connector_lost(session.id, deps.clock.steady_us());
+        store.traces.sweep(settled_us_);
         settled_us_ = -1;  // its jobs are due
     }
 }

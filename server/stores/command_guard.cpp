@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "server/core/request_tracer.h"
 #include "server/storage/command_stream.h"
 
 namespace keel::stores {
@@ -19,13 +20,13 @@ constexpr ErrorText kStrayKey{
 
 Status CommandGuard::run(Session& session, const Call& call, bool is_admitted, absl::FunctionRef<Status()> handler) {
     // Other clients' requests run inside one that reloads the data.
-    if (!is_admitted || is_in_request_) return run_command(session.db_index, call, is_admitted, handler);
+    if (!is_admitted || client_ != nullptr) return run_command(session.db_index, call, is_admitted, handler);
     gate_.end_request(session, true);
     is_tracked_ = static_cast<bool>(session.tracker);
     const std::uint64_t reply_at = session.output_end();
-    is_in_request_ = true;
+    client_ = &session;
     Status status = run_command(session.db_index, call, true, handler);
-    is_in_request_ = false;
+    client_ = nullptr;
     for (Store& store : stores_) store.cache.take_back_lent();
     if (through_ == nullptr) [[likely]]
         return status;
@@ -190,6 +191,9 @@ void CommandGuard::record_write(Store& store, Bytes key, std::span<const Bytes> 
     KeyChange change = writes.rows.mark_pending(key, fields, may_have_marker);
     change.deletes_fields = deletes_fields;
     writes.writer.on_write(key, change, deps_.clock.steady_us());
+    if (client_ != nullptr && client_->trace) [[unlikely]] {
+        if (const auto context = trace_context_of(*client_)) store.traces.follow_write(key, *context);
+    }
     if (store.settings.mode != StoreMode::write_through) return;
     ++through_writes_;
     if (through_ != nullptr) return;

@@ -37,7 +37,7 @@ class CommandGuard {
     std::uint64_t through_writes_ = 0;
     std::shared_ptr<const KeyLoad> command_commit_;
     // Of the running request.
-    bool is_in_request_ = false;
+    const Session* client_ = nullptr;
     bool is_tracked_ = false;  // its client has a cache of its own
     Writes* through_ = nullptr;
     std::shared_ptr<const KeyLoad> commit_;

@@ -32,17 +32,22 @@ void warn_of_whole_rows(Store& store) {
         store.settings.name);
 }
 
-void reply_write_job(Reply& out, Store& store, std::uint64_t connector, bool has_changes, std::int64_t now_us) {
+void reply_write_job(Reply& out, Store& store, std::uint64_t connector, JobFormat wanted, std::int64_t now_us) {
+    const bool has_changes = wanted.has_changes;
     Writes& writes = *store.writes;
     const PendingRows::Format format{out.protocol(), has_changes};
     const auto encode = [&](const PendingWrites::Key& key, const WriteJournal::Step* earlier,
                             std::string& rows) -> Result<std::size_t> {
         if (earlier != nullptr) return writes.rows.encode(*earlier, format, rows);
-        return writes.rows.encode(key, format, rows);
+        Result<std::size_t> cost = writes.rows.encode(key, format, rows);
+        if (!store.traces.empty() && cost) store.traces.claim(key.name, JobTraces::Kind::save);
+        return cost;
     };
     const StoreWriter::Job job = writes.writer.take(connector, has_changes, now_us, encode);
     if (job.row_count != 0 && !has_changes) warn_of_whole_rows(store);
-    out.array(job.is_save ? 7 : 5);
+    const std::optional<TraceContext> span = store.traces.start(job.id, connector, job.row_count);
+    const bool sends_span = span && wanted.has_traces;
+    out.array((job.is_save ? 7U : 5U) + (sends_span ? 1U : 0U));
     out.integer(static_cast<std::int64_t>(job.id));
     out.bulk(job.is_save ? "save" : "fence");
     out.bulk(Bytes{writes.lifecycle.shard()});
@@ -53,6 +58,28 @@ void reply_write_job(Reply& out, Store& store, std::uint64_t connector, bool has
     out.bulk(Bytes{job.state});
     out.array(job.row_count);
     out.raw(Bytes{job.rows});
+    if (sends_span) out.bulk(Bytes{format_traceparent(*span)});
+}
+
+void reply_load_job(Reply& out, Store& store, std::uint64_t connector, JobFormat wanted, const LoadQueue::Job& job) {
+    std::optional<TraceContext> span;
+    if (!store.traces.empty()) {
+        store.traces.claim(job.key, JobTraces::Kind::load);
+        span = store.traces.start(job.id, connector, 1);
+    }
+    const bool sends_span = span && wanted.has_traces;
+    out.array(sends_span ? 4 : 3);
+    out.integer(static_cast<std::int64_t>(job.id));
+    out.bulk("load");
+    out.bulk(job.key.substr(store.settings.prefix.size()));
+    if (sends_span) out.bulk(Bytes{format_traceparent(*span)});
+}
+
+// For a span. The connector's message may contain values.
+Bytes job_error_code(ResultKind kind) {
+    if (kind == ResultKind::failed) return "FAILED";
+    if (kind == ResultKind::rejected) return "REJECTED";
+    return kind == ResultKind::fenced ? "FENCED" : "";
 }
 
 Result<bool> apply_write_result(StoreWriter& writer, const JobResult& result, std::int64_t now_us) {
@@ -130,19 +157,14 @@ Result<bool> apply_load_result(Store& store, std::uint64_t job, const JobResult&
 }  // namespace
 
 // Loads are left to another connection, which need not wait for the batch. A single one gets both, so neither starves.
-void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count, bool has_changes) {
+void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count, JobFormat format) {
     const std::int64_t now_us = store.deps.clock.steady_us();
     const bool has_write_job = store.has_write_job(now_us);
     if (has_write_job) count = store.connectors.size() > 1 ? 0 : count - 1;
     const std::vector<LoadQueue::Job> loads = store.loads.take(connector, count, now_us);
     out.array(loads.size() + (has_write_job ? 1 : 0));
-    for (const auto& [id, key] : loads) {
-        out.array(3);
-        out.integer(static_cast<std::int64_t>(id));
-        out.bulk("load");
-        out.bulk(key.substr(store.settings.prefix.size()));
-    }
-    if (has_write_job) reply_write_job(out, store, connector, has_changes, now_us);
+    for (const LoadQueue::Job& load : loads) reply_load_job(out, store, connector, format, load);
+    if (has_write_job) reply_write_job(out, store, connector, format, now_us);
 }
 
 Result<JobResult> parse_job_result(Bytes name, std::span<const Bytes> words) {
@@ -163,10 +185,14 @@ Result<JobResult> parse_job_result(Bytes name, std::span<const Bytes> words) {
 }
 
 Result<bool> apply_job_result(Store& store, std::uint64_t connector, std::uint64_t job, const JobResult& result) {
-    const Clock& clock = store.deps.clock;
-    if (store.loads.is_running(job, connector)) return apply_load_result(store, job, result, clock.steady_us());
-    if (!store.writes || !store.writes->writer.is_running(job, connector)) return false;
-    return apply_write_result(store.writes->writer, result, clock.steady_us());
+    const bool is_load = store.loads.is_running(job, connector);
+    if (!is_load && (!store.writes || !store.writes->writer.is_running(job, connector))) return false;
+    const std::int64_t now_us = store.deps.clock.steady_us();
+    Result<bool> is_used = is_load ? apply_load_result(store, job, result, now_us)
+                                   : apply_write_result(store.writes->writer, result, now_us);
+    if (!store.traces.empty())
+        store.traces.finish(job, job_error_code(is_used ? result.kind : ResultKind::rejected), result.database);
+    return is_used;
 }
 
 }  // namespace keel::stores

@@ -9,12 +9,19 @@ namespace keel::stores {
 
 inline constexpr int kConnectorProtocol = 2;
 
-// Takes up to `count` jobs for a connector, and writes the reply of STORE NEXT. `has_changes`: its option CHANGES.
-void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count, bool has_changes);
+// The options of STORE NEXT.
+struct JobFormat {
+    bool has_changes = false;
+    bool has_traces = false;
+};
+
+// Takes up to `count` jobs for a connector, and writes the reply of STORE NEXT.
+void reply_jobs(Reply& out, Store& store, std::uint64_t connector, std::size_t count, JobFormat format);
 
 struct JobResult {
     enum class Kind : std::uint8_t { value, fields, absent, fence, saved, fenced, failed, rejected } kind;
     std::span<const Bytes> words;
+    DatabaseTime database{};
 };
 Result<JobResult> parse_job_result(Bytes name, std::span<const Bytes> words);
 

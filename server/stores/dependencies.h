@@ -22,6 +22,9 @@ class Replicator;
 namespace cluster {
 class ThisNode;
 }
+namespace otlp {
+class Exporter;
+}
 }  // namespace keel
 
 namespace keel::stores {
@@ -45,6 +48,7 @@ struct Dependencies {
     Replicator& replicator;
     MigrationQuorum& quorum;
     AuditLog& audit;
+    otlp::Exporter& exporter;
     const std::string& primary_profile;  // the settings of this replica's primary; empty if they are unknown
     cluster::ThisNode* cluster;          // null in the other modes
     // Fails if a loaded row cannot be cached now, as when no memory can be freed or the AOF cannot be written.

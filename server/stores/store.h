@@ -6,6 +6,7 @@
 #include <list>
 #include <set>
 
+#include "server/stores/job_traces.h"
 #include "server/stores/lifetimes.h"
 #include "server/stores/load_queue.h"
 #include "server/stores/row_cache.h"
@@ -72,6 +73,7 @@ struct Store {
     Lifetimes longest = Lifetimes::of(settings);  // with which a cached key may have been loaded
     RowCache cache;
     LoadQueue loads;
+    JobTraces traces{*this};
     const std::unique_ptr<Writes> writes;  // null under read-through
     std::set<std::uint64_t> connectors;    // the sessions that have asked for jobs
     std::uint64_t first_connector = 0;     // earlier sessions may have read another `timeout`

@@ -34,7 +34,7 @@ Status StoreCommands::describe(Context& cx) {
     KEEL_TRY(const stores::Store* const store, find(cx));
     const StoreSettings& settings = store->settings;
     Reply& out = cx.reply();
-    out.map(6);
+    out.map(7);
     for (const Bytes word : std::initializer_list<Bytes>{"prefix", settings.prefix, "mode", settings.mode_name(),
                                                          "type", settings.type_name()})
         out.bulk(word);
@@ -44,22 +44,26 @@ Status StoreCommands::describe(Context& cx) {
     out.integer(settings.timeout_ms);
     out.bulk("protocol");
     out.integer(stores::kConnectorProtocol);
+    out.bulk("traces");
+    out.integer(1);
     return {};
 }
 
-// STORE NEXT name [COUNT count] [BLOCK milliseconds] [CHANGES]
+// STORE NEXT name [COUNT count] [BLOCK milliseconds] [CHANGES] [TRACES]
 Status StoreCommands::next(Context& cx) {
     KEEL_TRY(stores::Store* const store, find(cx));
     std::int64_t count = 1;
     std::optional<std::int64_t> block_ms;
-    bool has_changes = false;
+    stores::JobFormat format;
     while (cx.args.more()) {
         if (cx.args.accept_with_value("COUNT"))
             count = cx.args.next<std::int64_t>();
         else if (cx.args.accept_with_value("BLOCK"))
             block_ms = cx.args.next<std::int64_t>();
         else if (cx.args.accept("CHANGES"))
-            has_changes = true;
+            format.has_changes = true;
+        else if (cx.args.accept("TRACES"))
+            format.has_traces = true;
         else
             return errors::kSyntax;
         KEEL_TRY(cx.args.checked());
@@ -73,8 +77,8 @@ Status StoreCommands::next(Context& cx) {
         return stores::kStoreChanged;
     }
     store->connectors.insert(session.id);
-    const auto take = [store, count, has_changes, id = session.id](Reply& out) {
-        stores::reply_jobs(out, *store, id, static_cast<std::size_t>(count), has_changes);
+    const auto take = [store, count, format, id = session.id](Reply& out) {
+        stores::reply_jobs(out, *store, id, static_cast<std::size_t>(count), format);
     };
     if (!block_ms || session.deny_blocking || store->has_job(deps.clock.steady_us())) {
         take(cx.reply());
@@ -91,13 +95,20 @@ Status StoreCommands::next(Context& cx) {
     return {};
 }
 
-// STORE DONE job [QUIET] result [argument ...]
+// STORE DONE job [QUIET] [TOOK system microseconds] result [argument ...]
 Status StoreCommands::done(Context& cx) {
     const auto job = static_cast<std::uint64_t>(cx.args.next<std::int64_t>());
     KEEL_TRY(cx.args.checked());
     const bool is_quiet = cx.args.accept_with_value("QUIET");
+    stores::DatabaseTime database;
+    if (cx.args.accept_with_value("TOOK")) {
+        database = {cx.args.next<Bytes>().substr(0, RequestTrace::kMaxNameBytes), cx.args.next<std::int64_t>()};
+        KEEL_TRY(cx.args.checked());
+        if (database.duration_us < 0 || !cx.args.more()) return errors::kSyntax;
+    }
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(const stores::JobResult result, stores::parse_job_result(name, cx.args.rest()));
+    KEEL_TRY(stores::JobResult result, stores::parse_job_result(name, cx.args.rest()));
+    result.database = database;
     bool is_used = false;
     if (stores_) {
         for (stores::Store& store : stores_->all()) {
@@ -157,7 +168,7 @@ std::span<const CommandSpec> StoreCommands::rows() {
          .since = "0.1.0",
          .complexity = "O(N) where N is the size of the value",
          .summary = "Reports the result of a connector's job.",
-         .syntax = "job:integer [QUIET] result [argument [argument ...]]"},
+         .syntax = "job:integer [QUIET] [TOOK system microseconds:integer] result [argument [argument ...]]"},
         {.name = "failed",
          .run = method<&StoreCommands::failed>,
          .arity = at_least(3),
@@ -184,7 +195,7 @@ std::span<const CommandSpec> StoreCommands::rows() {
          .since = "0.1.0",
          .complexity = "O(N) where N is the number of jobs",
          .summary = "Gives a connector the next keys to load or save. Can block until there is one.",
-         .syntax = "name [COUNT count:integer] [BLOCK milliseconds:integer] [CHANGES]"},
+         .syntax = "name [COUNT count:integer] [BLOCK milliseconds:integer] [CHANGES] [TRACES]"},
         {.name = "retry",
          .run = method<&StoreCommands::retry>,
          .arity = at_least(3),

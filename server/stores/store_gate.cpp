@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "protocol/resp/errors.h"
+#include "server/core/request_tracer.h"
 #include "server/stores/delete_marker.h"
 
 namespace keel::stores {
@@ -116,6 +117,7 @@ Status StoreGate::prepare(const Session& session, const Need& need) {
     }
     if (session.deny_blocking) return store.miss_error(true);
     Status status = step == Step::load ? load(session, need) : await_progress(session, need, step);
+    if (step == Step::load && session.trace) trace_load(session, need);
     const bool may_be_stale = step == Step::load || (step == Step::await_fence && !store.is_fenced());
     if (may_be_stale && may_run_stale(store.settings.mode, need.state, need.access)) return {};
     return status;
@@ -161,6 +163,13 @@ Status StoreGate::load(const Session& session, const Need& need) {
     }
     if (!held->is_done) wait.awaited.push_back(held);
     return held->status;
+}
+
+void StoreGate::trace_load(const Session& session, const Need& need) const {
+    const std::optional<TraceContext> context = trace_context_of(session);
+    if (!context) return;
+    const auto& load = waits_.at(session.id).loads.at({need.store, std::string{need.key}});
+    if (!load->is_done) need.store->traces.follow_load(need.key, *context, load);
 }
 
 bool StoreGate::is_loading_for(const Session& session) const {

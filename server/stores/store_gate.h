@@ -56,6 +56,7 @@ class StoreGate {
     [[nodiscard]] Status check_writes() const;
     Status prepare(const Session& session, const Need& need);
     Status load(const Session& session, const Need& need);
+    void trace_load(const Session& session, const Need& need) const;
     Status await_progress(const Session& session, const Need& need, Step step);
     Wait& wait_of(const Session& session, std::int64_t now_us);
     void begin_round(Wait& wait) const;

@@ -46,9 +46,13 @@ class Proxy:
             data = source.recv(65536)
             self.flowing.wait()
             if data and not self._is_disconnected:
-                return self._other_end[source].sendall(data)
+                return self._other_end[source].sendall(self.rewrite(data))
         self._other_end.pop(self._other_end[source]).close()
         self._other_end.pop(source).close()
+
+    def rewrite(self, data):
+        """For subclasses."""
+        return data
 
     def disconnect(self):
         self._is_disconnected = True

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "tools/store/server_link.h"
 
+#include <algorithm>
+
 #include "protocol/base/check.h"
 #include "protocol/resp/request_writer.h"
 #include "tools/client/fields.h"
@@ -13,6 +15,12 @@ constexpr std::int64_t kServerTimeoutMs = 10'000;
 // A larger batch saves round trips, but more keys wait behind a slow query.
 constexpr Bytes kBatchSize = "16";
 constexpr ErrorText kUnknownJob{"the server sent an unknown job"};
+
+// OpenTelemetry's db.system.name.
+Bytes system_name(Driver driver) {
+    if (driver == Driver::sqlite) return "sqlite";
+    return driver == Driver::postgres ? "postgresql" : "redis";
+}
 
 Result<SaveJob> read_save_job(FlatReply& reply, std::vector<Bytes>& values) {
     SaveJob job;
@@ -44,17 +52,19 @@ Status read_job(Jobs& jobs) {
     const std::int64_t id = reply.integer();
     const Bytes kind = reply.text();
     const auto text = [&reply] { return std::string{reply.text()}; };
-    if (kind == "load" && size == 3) {
+    if (kind == "load" && (size == 3 || size == 4)) {
         jobs.ids.push_back(id);
         jobs.keys.push_back(text());
     } else if (kind == "fence" && size == 5) {
         jobs.writes.emplace_back(id, FenceJob{.shard = text(), .expected = text(), .token = text()});
-    } else if (kind == "save" && size == 7) {
+    } else if (kind == "save" && (size == 7 || size == 8)) {
         KEEL_TRY(SaveJob job, read_save_job(reply, jobs.values));
         jobs.writes.emplace_back(id, std::move(job));
     } else {
         return kUnknownJob;
     }
+    const bool has_traceparent = size == 4 || size == 8;
+    if (has_traceparent && !reply.text().empty()) jobs.traced_ids.push_back(id);
     return {};
 }
 
@@ -82,6 +92,7 @@ Result<StoreDescription> ServerLink::describe() {
     const bool is_writable = mode == "write-through" || mode == "write-behind";
     if (!is_writable && mode != "read-through") return Error{"the store has an unknown mode; upgrade keel-store"};
     asks_for_changes_ = is_writable && client::field(reply, "protocol").integer >= 2;
+    asks_for_traces_ = client::field(reply, "traces").integer >= 1;
     return StoreDescription{.prefix = client::field(reply, "prefix").text,
                             .is_hash = client::field(reply, "type").text == "hash",
                             .timeout_ms = client::field(reply, "timeout").integer,
@@ -92,18 +103,28 @@ Result<StoreDescription> ServerLink::describe() {
 Result<Jobs> ServerLink::next_jobs() {
     std::vector<Bytes> command{"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000", "CHANGES"};
     if (!asks_for_changes_) command.pop_back();
+    if (asks_for_traces_) command.emplace_back("TRACES");
     KEEL_TRY(send(command));
     Jobs jobs;
     if (const Status received = jobs.reply.receive(*connection_); !received)
         return Error{fmt::format("STORE DONE or STORE NEXT {} failed: {}", store_, received.error().text())};
     KEEL_TRY(read_jobs(jobs));
+    traced_ids_ = jobs.traced_ids;
+    job_began_ = std::chrono::steady_clock::now();
     return jobs;
 }
 
 // An error, such as BUSY, arrives in place of the next reply. It ends the connection, which releases its jobs.
-void ServerLink::finish(std::int64_t id, const Outcome& outcome) {
+void ServerLink::finish(std::int64_t id, const Outcome& outcome, Driver driver) {
     const std::string id_text = std::to_string(id);
     std::vector<Bytes> command{"STORE", "DONE", id_text, "QUIET"};
+    std::string took_us;
+    if (!traced_ids_.empty()) {
+        const auto now = std::chrono::steady_clock::now();
+        took_us = std::to_string((now - std::exchange(job_began_, now)) / std::chrono::microseconds{1});
+        if (std::ranges::count(traced_ids_, id) != 0)
+            command.insert(command.end(), {"TOOK", system_name(driver), took_us});
+    }
     command.insert(command.end(), outcome.words.begin(), outcome.words.end());
     append_request(output_, command);
 }

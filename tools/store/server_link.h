@@ -4,6 +4,8 @@
 // After an Error it must be discarded. The server then hands its unfinished jobs out again.
 #pragma once
 
+#include <chrono>
+
 #include "tools/store/flat_reply.h"
 #include "tools/store/writer.h"
 
@@ -14,6 +16,7 @@ struct Jobs {
     std::vector<std::int64_t> ids;
     std::vector<std::string> keys;
     std::vector<std::pair<std::int64_t, WriteJob>> writes;
+    std::vector<std::int64_t> traced_ids;  // of the jobs that are part of a trace
     // What the changes refer to.
     FlatReply reply;
     std::vector<Bytes> values;
@@ -29,8 +32,9 @@ class ServerLink {
     [[nodiscard]] Result<StoreDescription> describe();
     // Follows describe(). Empty after a second without jobs.
     [[nodiscard]] Result<Jobs> next_jobs();
-    // Only buffers the request, until flush() or the next command.
-    void finish(std::int64_t id, const Outcome& outcome);
+    // Only buffers the request, until flush() or the next command. Jobs run in order, so a traced one is reported with the
+    // time since the previous result.
+    void finish(std::int64_t id, const Outcome& outcome, Driver driver);
     // The next command reports a failure.
     void flush();
     // Takes full keys. Without any, the whole store becomes stale.
@@ -44,6 +48,9 @@ class ServerLink {
     std::unique_ptr<client::Connection> connection_;
     std::string store_;
     bool asks_for_changes_ = false;
+    bool asks_for_traces_ = false;
+    std::vector<std::int64_t> traced_ids_;
+    std::chrono::steady_clock::time_point job_began_;
     std::string output_;
     Status written_;
 };

@@ -53,7 +53,7 @@ class Worker {
                 link.flush();  // the last load must not wait for the commit
                 const Outcome outcome = version_->writer.run(job, description_);
                 Status invalidated = invalidate_if_stale(link);  // before a client gets its reply and reads again
-                link.finish(id, outcome);
+                link.finish(id, outcome, version_->config.driver);
                 if (invalidated) continue;
                 link.flush();
                 return invalidated;
@@ -109,7 +109,7 @@ class Worker {
         std::size_t done = 0;
         const Backend::Report report = [&](const Outcome& outcome) {
             KEEL_CHECK(done < jobs.ids.size());
-            link.finish(jobs.ids[done++], outcome);
+            link.finish(jobs.ids[done++], outcome, version_->config.driver);
             if (done < jobs.ids.size()) link.flush();  // the next query may be slow
         };
         const bool was_connected = backend_ != nullptr;
@@ -120,7 +120,8 @@ class Worker {
             status = load(std::span{jobs.keys}.subspan(done), report);
         KEEL_CHECK(status ? done == jobs.ids.size() : backend_ == nullptr);  // invariant 1 of Backend
         record(status);
-        while (done < jobs.ids.size()) link.finish(jobs.ids[done++], Outcome::failed(status.error().text()));
+        while (done < jobs.ids.size())
+            link.finish(jobs.ids[done++], Outcome::failed(status.error().text()), version_->config.driver);
     }
 
     Status connect() {

@@ -97,6 +97,18 @@ inline constexpr Metric kStats[] = {
     counter("acl_access_denied_key", "redis_acl_access_denied_key_total"),
     counter("acl_access_denied_channel", "redis_acl_access_denied_channel_total"),
     counter("acl_access_denied_db", "keel_acl_access_denied_db_total"),
+    describe("[Spans](../guides/tracing.md) that the collector accepted, that it rejected, and that were dropped "
+             "because the "
+             "queue was full or the retries had ended"),
+    counter("otlp_exported_spans", "keel_otlp_exported_spans_total"),
+    counter("otlp_rejected_spans", "keel_otlp_rejected_spans_total"),
+    counter("otlp_dropped_spans", "keel_otlp_dropped_spans_total"),
+    describe("Spans that wait for the collector"),
+    gauge("otlp_queued_spans", "keel_otlp_queued_spans"),
+    describe("Requests to the collector that delivered no span"),
+    counter("otlp_failed_requests", "keel_otlp_failed_requests_total"),
+    describe("`ok`, or `err` if the last request to the collector failed"),
+    gauge("otlp_last_export_status", "keel_otlp_last_export_status"),
     describe("Lines written to the [audit log](../guides/security.md#audit-log), and lines dropped because its queue "
              "was full. CONFIG RESETSTAT does not reset them"),
     counter("audit_lines", "keel_audit_lines_total"),
