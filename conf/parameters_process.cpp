@@ -71,6 +71,11 @@ void add_process(Rows& rows) {
                           "Service manager to notify when the server is ready. auto detects it from the environment."));
     rows.push_back(string("pidfile", process<&Process::pid_file>, ParameterFlag::immutable,
                           "File that holds the process ID while the server runs."));
+    rows.push_back(string("encryption-key-file", process<&Process::encryption_key_file>,
+                          {ParameterFlag::guarded, ParameterFlag::reread, ParameterFlag::not_loading},
+                          "File with the keys that encrypt snapshots and the AOF. It also enables the encryption of "
+                          "the tier and of temporary files. The first key encrypts, and all keys decrypt. CONFIG SET "
+                          "reads the file again, and converts existing files. \"\" disables encryption."));
     rows.push_back(string("dir", process<&Process::directory>, {ParameterFlag::guarded, ParameterFlag::not_loading},
                           "Working directory. Snapshots, the AOF, the voter file and nodes.conf are written here.")
                        .checked(checks::directory));

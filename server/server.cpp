@@ -36,6 +36,7 @@
 #include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/sites/site_service.h"
+#include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 #include "server/tasks.h"
 #include "server/tier/tier.h"
@@ -119,6 +120,13 @@ std::unique_ptr<BackingStores> make_stores(Server& server) {
                              .primary_profile = server.settings_exchange.primary_profile(),
                              .cluster = node,
                              .admit_write = admit_write});
+}
+
+std::unique_ptr<FileEncryption> make_file_encryption(Server& server) {
+    return std::make_unique<FileEncryption>(server.storage_deps, [&server] {
+        const repl::ReplicaLink::State state = server.replicator.node().link().state();
+        return state == repl::ReplicaLink::State::receiving || state == repl::ReplicaLink::State::loading;
+    });
 }
 
 std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
@@ -339,6 +347,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       snapshots(storage_deps),
       stream(storage_deps),
       append_log(storage_deps),
+      file_encryption(make_file_encryption(*this)),
       voter_quorum(replication_deps),
       migrations(storage_deps, voter_quorum),
       confirmations(waiters, replicator, append_log),

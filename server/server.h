@@ -108,6 +108,7 @@ class ChangeFeeds;
 class ClusterNode;
 class CommandFamilies;
 class FanoutService;
+class FileEncryption;
 class KeyDigests;
 class MetricsPort;
 class NamespaceLimits;
@@ -199,6 +200,7 @@ struct Server {
     CommandStream stream;
     std::unique_ptr<ChangeFeeds> feeds;  // null while no namespace has one
     AppendLog append_log;
+    std::unique_ptr<FileEncryption> file_encryption;  // never null
     VoterQuorum voter_quorum;
     Migrations migrations;
     Confirmations confirmations;

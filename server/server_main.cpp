@@ -44,6 +44,7 @@
 #include "server/server.h"
 #include "server/sites/site_service.h"
 #include "server/setting_hooks.h"
+#include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
@@ -57,7 +58,7 @@ constexpr const char* kHelp =
     "  FILE          a configuration file, in the format of redis.conf; '-' reads standard input\n"
     "  --NAME VALUE  a directive of that file, over what the file says\n"
     "  --check-config\n"
-    "                validates the configuration, with its ACL and TLS files, and exits\n"
+    "                validates the configuration, with its ACL, TLS and key files, and exits\n"
     "  --check-system\n"
     "                looks for settings of this machine that will hurt, and says how to change them\n"
     "  --test-memory MEGABYTES\n"
@@ -136,6 +137,7 @@ Status check_config(Config& config, ProcessFacts facts) {
     KEEL_TRY(server.rename_commands());
     KEEL_TRY(server.settings_comparison.check_allowed_names());
     KEEL_TRY(configure_access(server));
+    KEEL_TRY(server.sentinel ? Status{} : server.file_encryption->prepare_keys());
     if (!server.sentinel) warn_of_directory(server.settings);
     for (const std::string& note : config.notes()) log_warning("{}", note);
     fmt::print("The configuration is valid.\n");
@@ -172,6 +174,8 @@ int serve(Config& config, ProcessFacts facts) {
     if (!pid_file) return fail_logged(pid_file.error().text());
     server.shutdown.set_pid_file(*std::move(pid_file));
     if (const Status opened = server.metrics_port->listen(); !opened) return fail_logged(opened.error().text());
+    if (const Status ready = server.sentinel ? Status{} : server.file_encryption->start(); !ready)
+        return fail_logged(ready.error().text());
     if (const Status opened = server.apply_tier_settings(); !opened) return fail_logged(opened.error().text());
     follow_settings(server);
     log_notice("Server initialized");

@@ -30,6 +30,7 @@
 #include "server/process/start_checks.h"
 #include "server/server.h"
 #include "server/sites/shareable.h"
+#include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 
 namespace keel {
@@ -246,6 +247,7 @@ void follow_settings(Server& server) {
     server.config.on_change({"site-name", "site-peer"}, [&server] { return checks::sites_outside_cluster(server.settings); });
     server.config.on_change({"backing-store", "namespace"},
                             [&server] { return sites::check_key_owners(server.settings, server.keyspace.shared); });
+    server.config.on_change({"encryption-key-file"}, [&server] { return server.file_encryption->prepare_keys(); });
     server.config.on_change({"appendonly"}, [&server]() -> Status {
         if (server.settings.aof.enabled) return server.append_log.start();
         if (server.shares_keys) return Error{"a site needs its AOF. Run SITE LEAVE first"};

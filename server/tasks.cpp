@@ -18,6 +18,7 @@
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
 #include "server/sites/site_service.h"
+#include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
@@ -221,6 +222,7 @@ void schedule_periodic_tasks(Server& server) {
         if (server.loading.active()) return;
         server.snapshots.cron();
         server.append_log.cron();
+        server.file_encryption->cron();
         server.compaction.look();
         if (server.sites->is_active()) server.sites->sample_growth();
     });

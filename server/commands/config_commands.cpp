@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/config_commands.h"
 
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -10,8 +11,31 @@
 #include "protocol/base/log.h"
 #include "server/acl/access.h"
 #include "server/server.h"
+#include "server/storage/file_encryption.h"
 
 namespace keel {
+
+namespace {
+
+using SettingPairs = std::vector<std::pair<Bytes, Bytes>>;
+
+std::optional<Bytes> assigned_value(const SettingPairs& pairs, Bytes setting) {
+    for (const auto& [name, value] : pairs) {
+        if (equal_nocase(name, setting)) return value;
+    }
+    return std::nullopt;
+}
+
+// The first rewrite would begin before the keys apply, and the keys would be checked against the wrong directory.
+Status check_key_file_combination(const SettingPairs& pairs) {
+    if (assigned_value(pairs, "encryption-key-file").value_or("").empty()) return {};
+    if (!assigned_value(pairs, "appendonly") && !assigned_value(pairs, "dir")) return {};
+    return Error{
+        "ERR CONFIG SET failed (possibly related to argument 'encryption-key-file') - set it in a separate command, "
+        "before 'appendonly' or 'dir'"};
+}
+
+}  // namespace
 
 // CONFIG GET parameter [parameter ...]
 Status ConfigCommands::get(Context& cx) {
@@ -27,7 +51,7 @@ Status ConfigCommands::get(Context& cx) {
 // CONFIG SET parameter value [parameter value ...]
 Status ConfigCommands::set(Context& cx) {
     if (cx.args.left() % 2 != 0) return errors::kSyntax;
-    std::vector<std::pair<Bytes, Bytes>> pairs;
+    SettingPairs pairs;
     while (cx.args.more()) {
         const Bytes name = cx.args.next<Bytes>();
         pairs.emplace_back(name, cx.args.next<Bytes>());
@@ -37,7 +61,9 @@ Status ConfigCommands::set(Context& cx) {
     const bool local = session.unix_socket || session.loopback;
     const Config::Caller caller{.may_set_guarded = guarded == Protected::yes || (guarded == Protected::local && local),
                                 .loading = server_.loading.active()};
+    KEEL_TRY(check_key_file_combination(pairs));
     KEEL_TRY(server_.config.set(pairs, caller));
+    if (assigned_value(pairs, "encryption-key-file")) server_.file_encryption->apply_keys();
     server_.apply_store_settings();
     server_.apply_namespace_settings();
     for (const auto& [name, value] : pairs) {

@@ -14,6 +14,7 @@
 #include "server/replication/primary_connection.h"
 #include "server/replication/stream_applier.h"
 #include "server/server.h"
+#include "server/storage/file_encryption.h"
 
 namespace keel::info {
 
@@ -77,6 +78,14 @@ void write_log(const Server& server, MetricSink& out) {
     out.field("aof_delayed_fsync", log.delayed_syncs);
 }
 
+void write_encryption(const FileEncryption::Report& report, MetricSink& out) {
+    out.field("encryption_status", report.status);
+    out.field("encryption_key_id", report.key_id);
+    out.field("encryption_keys_needed", report.needed_key_ids);
+    out.field("encryption_stale_files", report.stale_files);
+    if (!report.key_id.empty()) out.field("encryption_plain_files", report.plain_files);
+}
+
 void write_loading(const Loading& loading, MetricSink& out) {
     if (!loading.active()) return;
     out.field("loading_start_time", loading.started_s());
@@ -95,6 +104,7 @@ void persistence(const Server& server, MetricSink& out) {
     write_child(server, out);
     write_snapshots(server, out);
     write_log(server, out);
+    write_encryption(server.file_encryption->report(), out);
     write_loading(server.loading, out);
 }
 

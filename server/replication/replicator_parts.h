@@ -11,6 +11,7 @@
 #include "conf/settings/process.h"
 #include "datatypes/array/compatibility.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "persistence/posix_file_system.h"
 #include "protocol/base/random.h"
 #include "replication/node.h"
 #include "server/audit/audit_log.h"
@@ -30,6 +31,7 @@
 #include "server/replication/voter_io.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
+#include "server/storage/data_files.h"
 #include "server/storage/snapshots.h"
 
 namespace keel {
@@ -45,7 +47,7 @@ struct Replicator::Parts final : repl::Node::Host {
           sender(the_deps),
           sessions(the_deps.clients, node),
           local_expiry(the_deps),
-          full_sync(the_deps, node, files, loaded, local_expiry, durable),
+          full_sync(the_deps, node, data_files(), loaded, local_expiry, durable),
           primary(the_deps, node, full_sync.receiver(), applier),
           voters(the_deps, node, files),
           client_writes(the_deps.clients, the_deps.stream),

@@ -308,6 +308,7 @@ AppendLog::Figures AppendLog::figures() const {
     out.sync_pending = log.sync_pending();
     out.waits_for_disk = parts_->waits_for_disk();
     out.delayed_syncs = log.delayed_syncs();
+    if (on_) out.open_folder = &log.folder();
     return out;
 }
 

@@ -26,9 +26,9 @@
 #include "persistence/aof/forked_child.h"
 #include "persistence/aof/log.h"
 #include "persistence/aof/rewrite.h"
-#include "persistence/posix_file_system.h"
 #include "protocol/base/spliced_bytes.h"
 #include "server/session/session.h"
+#include "server/storage/data_files.h"
 
 namespace keel {
 
@@ -166,6 +166,7 @@ class AppendLog final : private DurabilityListener {
         bool waits_for_disk = false;  // for an fsync or a change of the manifest; closing the AOF would block
         std::uint64_t delayed_syncs = 0;
         std::uint64_t failed_commands = 0;  // returned an error when the AOF was last loaded
+        const aof::Folder* open_folder = nullptr;  // null while the AOF is off
     };
     [[nodiscard]] Figures figures() const;
 
@@ -200,7 +201,7 @@ class AppendLog final : private DurabilityListener {
     void run_completions();
 
     const StorageDependencies& deps_;
-    FileSystem& files_ = system_files();
+    FileSystem& files_ = data_files();
     std::unique_ptr<Parts> parts_;
     bool unread_ = false;                        // the folder has a log that the data did not come from
     std::optional<std::uint64_t> last_saved_;    // the fingerprint of the last snapshot of this log's data

@@ -15,9 +15,9 @@
 #include <optional>
 #include <string>
 
-#include "persistence/posix_file_system.h"
 #include "persistence/rdb/snapshot_loader.h"
 #include "persistence/snapshot.h"
+#include "server/storage/data_files.h"
 #include "server/storage/snapshot_guard.h"
 
 namespace keel {
@@ -58,6 +58,8 @@ class Snapshots final : private rdb::LibrarySink {
     // which the child would see the first half) as soon as may be. The error is that of the reply.
     enum class Begun : std::uint8_t { started, scheduled };
     Result<Begun> begin(bool may_wait, bool inside_transaction);
+    // cron() starts a background save as soon as possible.
+    void schedule() { scheduled_ = true; }
     // BGSAVE CANCEL; the words of the reply.
     Result<Bytes> cancel();
     // FLUSHALL: what was flushed must not come back from the file. A child's save is given up, and if there are save
@@ -107,7 +109,7 @@ class Snapshots final : private rdb::LibrarySink {
     [[nodiscard]] bool may_retry() const;
 
     const StorageDependencies& deps_;
-    FileSystem& files_ = system_files();
+    FileSystem& files_ = data_files();
     SnapshotGuard guard_;
     SnapshotChild child_;
     Figures figures_;

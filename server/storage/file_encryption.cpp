@@ -1,0 +1,296 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/storage/file_encryption.h"
+
+#include <fmt/core.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "conf/config.h"
+#include "conf/settings/aof.h"
+#include "conf/settings/process.h"
+#include "conf/settings/snapshot.h"
+#include "persistence/posix_file_system.h"
+#include "persistence/scratch_policy.h"
+#include "protocol/base/check.h"
+#include "protocol/base/log.h"
+#include "server/core/role.h"
+#include "server/process/cpu_list.h"
+#include "server/storage/append_log.h"
+#include "server/storage/data_files.h"
+#include "server/storage/dependencies.h"
+#include "server/storage/snapshots.h"
+
+namespace keel {
+
+namespace {
+
+using encryption::key_id_text;
+
+encryption::EncryptedFileSystem& encrypted_files() {
+    static auto* const files = new encryption::EncryptedFileSystem{system_files()};
+    return *files;
+}
+
+Result<encryption::KeyRing> load_key_file(const std::string& path) {
+    // Refuses a pipe, which would block the event loop and could not be read again.
+    if (const auto opened = system_files().open_read(path); !opened) return Error{opened.error()};
+    return encryption::KeyRing::load(path);
+}
+
+bool has_encrypted_file(const std::vector<DataFile>& files) {
+    return std::ranges::any_of(files, [](const DataFile& file) { return file.key.has_value(); });
+}
+
+bool lacks_key_of(const encryption::KeyRing& ring, const DataFile& file) {
+    return file.key && ring.find(*file.key) == nullptr;
+}
+
+void warn_of_exposed_key_file(const Process& settings) {
+    const std::string& path = settings.encryption_key_file;
+    if (struct stat status{}; ::stat(path.c_str(), &status) == 0 && (status.st_mode & S_IROTH) != 0)
+        log_warning("The key file {} is readable by all users. Restrict it with `chmod o-r`", path);
+    if (path.starts_with(settings.directory + '/') && path.find("/../") == std::string::npos)
+        log_warning("The key file {} is in `dir`, so a copy of the data includes it. Move it to another volume", path);
+}
+
+void warn_of_stale_file(const DataFile& file) {
+    if (!file.error.empty()) return log_warning("Can't determine the encryption key of {}: {}", file.path, file.error);
+    std::string state = file.key ? "is encrypted with the key " + key_id_text(*file.key) : "is not encrypted";
+    if (lacks_key_of(encrypted_files().keys(), file)) state += ", which this server does not have";
+    Bytes remedy = "Delete it when it is no longer needed";
+    if (file.use == DataFile::Use::snapshot) remedy = "Run BGSAVE, or delete it";
+    if (file.use == DataFile::Use::aof) remedy = "Run BGREWRITEAOF";
+    log_warning("{} {}. It is not converted automatically. {}", file.path, state, remedy);
+}
+
+}  // namespace
+
+FileSystem& data_files() { return encrypted_files(); }
+
+FileEncryption::FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving)
+    : deps_(deps), is_receiving_(std::move(is_receiving)) {}
+
+DataPaths FileEncryption::paths() const {
+    const SettingsView& settings = deps_.settings;
+    const aof::Folder* const open = deps_.append_log.figures().open_folder;
+    const aof::Folder configured{data_files(), settings.process.directory, settings.aof.directory, settings.aof.file};
+    return {.directory = settings.process.directory,
+            .snapshot_name = settings.snapshot.file,
+            .aof = open != nullptr ? *open : configured,
+            .is_aof_enabled = deps_.append_log.is_enabled()};
+}
+
+bool FileEncryption::has_writer() const {
+    return deps_.snapshots.child().running() || deps_.append_log.child_running() || is_receiving_();
+}
+
+bool FileEncryption::uses_keys() const {
+    if (current_key_ || !writer_keys_.empty() || has_encrypted_file(files_)) return true;
+    const auto is_unreadable = [](const DataFile& file) { return !file.error.empty(); };
+    return !encrypted_files().keys().empty() && std::ranges::any_of(files_, is_unreadable);
+}
+
+// ---- Changing the keys
+
+Status FileEncryption::start() {
+    KEEL_TRY(prepare_keys());
+    install_keys();
+    if (conversion_) conversion_->is_from_startup = true;
+    return {};
+}
+
+Status FileEncryption::prepare_keys() {
+    const std::string& path = deps_.settings.process.encryption_key_file;
+    Prepared next;
+    if (!path.empty()) {
+        auto loaded = load_key_file(path);
+        if (!loaded) return Error{fmt::format("Can't load encryption-key-file: {}", loaded.error().text())};
+        next.ring = *std::move(loaded);
+    } else {
+        next.ring = encrypted_files().keys();  // invariant 2
+    }
+    next.files = scan_key_usage(encrypted_files(), paths());
+    KEEL_TRY(check_files(next));
+    KEEL_TRY(check_removed_keys(next));
+    if (!scanner_ && (!next.ring.empty() || has_encrypted_file(next.files))) {
+        KEEL_TRY(start_scanner());
+    }
+    prepared_ = std::move(next);
+    return {};
+}
+
+// Startup reads the snapshot even with an AOF, to determine which of them is newer.
+Status FileEncryption::check_files(const Prepared& next) const {
+    const std::string& path = deps_.settings.process.encryption_key_file;
+    for (const DataFile& file : next.files) {
+        if (file.use == DataFile::Use::other || !lacks_key_of(next.ring, file)) continue;
+        const std::string remedy = path.empty() ? "Set encryption-key-file to a file with that key"
+                                                : fmt::format("Add that key to {}, after its first key", path);
+        return Error{fmt::format("{} is encrypted with the key {}, which is missing. {}", file.path,
+                                 key_id_text(*file.key), remedy)};
+    }
+    return {};
+}
+
+// Covers the files whose keys the scan cannot determine.
+Status FileEncryption::check_removed_keys(const Prepared& next) const {
+    for (const encryption::KeyId id : encrypted_files().keys().ids()) {
+        if (next.ring.find(id) != nullptr) continue;
+        if (has_writer() && (id == current_key_ || writer_keys_.contains(id))) {
+            return Error{fmt::format("A running save, rewrite or full sync may be using the key {}. Keep it in {}",
+                                     key_id_text(id), deps_.settings.process.encryption_key_file)};
+        }
+        for (const DataFile& file : next.files) {
+            if (file.use == DataFile::Use::other || file.error.empty()) continue;
+            return Error{fmt::format("Can't check whether the key {} is needed: {}", key_id_text(id), file.error)};
+        }
+    }
+    return {};
+}
+
+Status FileEncryption::start_scanner() {
+    auto scanner = std::make_unique<Background>([] {}, "bio_key_usage");  // cron() polls it
+    if (!scanner->started()) return Error{scanner->started().error()};
+    scanner->submit([cpus = deps_.settings.process.background_cpus] { bind_thread("bio-cpulist", cpus); });
+    scanner_ = std::move(scanner);
+    return {};
+}
+
+void FileEncryption::install_keys() {
+    using NewFiles = encryption::EncryptedFileSystem::NewFiles;
+    KEEL_CHECK(prepared_.has_value());
+    Prepared next = *std::exchange(prepared_, std::nullopt);
+    Process& settings = deps_.config.edit(deps_.settings.process);
+    std::string& path = settings.encryption_key_file;
+    const OptionalKey key = path.empty() ? OptionalKey{} : next.ring.ids().front();
+    if (key != current_key_) writer_keys_.insert(current_key_);
+    if (!has_writer()) writer_keys_.clear();
+    current_key_ = key;
+    encrypted_files().set_keys(std::move(next.ring), key ? NewFiles::encrypted : NewFiles::plain);
+    ScratchPolicy::set_encrypted(key.has_value());
+    files_ = std::move(next.files);
+    ++generation_;
+    conversion_.reset();
+    const bool has_stale_file = std::ranges::any_of(files_, [this](const DataFile& file) { return is_stale(file); });
+    if (uses_keys() && (has_stale_file || !writer_keys_.empty())) conversion_ = Conversion{};
+    if (!key) return;
+    // A relative path would name another file after CONFIG SET dir.
+    if (!path.starts_with('/')) path = join_path(settings.directory, path);
+    log_notice("New data files are encrypted with the key {} of {}", key_id_text(*key), path);
+    warn_of_exposed_key_file(settings);
+}
+
+void FileEncryption::apply_keys() {
+    const bool was_enabled = current_key_.has_value();
+    install_keys();
+    if (current_key_ && !was_enabled)
+        log_warning("Encryption is enabled. A restart needs encryption-key-file: run CONFIG REWRITE, or configure it");
+    if (!current_key_ && was_enabled) {
+        log_warning(
+            "Encryption is disabled. Keep encryption-key-file in the configuration file until INFO shows "
+            "encryption_status:off, because a restart needs it until then");
+    }
+    if (conversion_ && !has_writer()) continue_conversion();
+}
+
+// ---- Conversion
+
+void FileEncryption::cron() {
+    if (!scanner_) return;
+    scanner_->run_completions();
+    if (scanner_->pending() > 0) return;
+    if (conversion_ || (uses_keys() && deps_.clock.steady_us() >= next_scan_us_)) begin_scan();
+}
+
+void FileEncryption::begin_scan() {
+    constexpr std::int64_t kPeriodUs = 1'000'000;
+    next_scan_us_ = deps_.clock.steady_us() + kPeriodUs;
+    scanner_->submit([scanned = paths()] { return scan_key_usage(encrypted_files(), scanned); },
+                     [this, generation = generation_, had_writer = has_writer()](std::vector<DataFile> files) {
+                         if (generation != generation_) return;
+                         files_ = std::move(files);
+                         if (had_writer) return;
+                         writer_keys_.clear();  // the scan has seen all that they wrote
+                         if (conversion_) continue_conversion();
+                     });
+}
+
+bool FileEncryption::is_convertible(const DataFile& file) const {
+    if (!is_stale(file) || !file.error.empty() || lacks_key_of(encrypted_files().keys(), file)) return false;
+    // The operator needs the old files to recover the commands that were skipped.
+    if (conversion_->is_from_startup && deps_.append_log.figures().failed_commands > 0) return false;
+    if (file.use == DataFile::Use::aof) return deps_.append_log.is_enabled();
+    return file.use == DataFile::Use::snapshot && !deps_.settings.snapshot.save.empty();
+}
+
+// The scan lists the AOF first. It is the more urgent, because new writes are still appended to its stale file.
+void FileEncryption::continue_conversion() {
+    constexpr std::int64_t kMinRetryUs = 1'000'000;
+    constexpr std::int64_t kMaxRetryUs = 600'000'000;  // each failed rewrite adds a file to the AOF
+    const auto next = std::ranges::find_if(files_, [this](const DataFile& file) { return is_convertible(file); });
+    if (next == files_.end()) {
+        // An error may be temporary, such as a lack of file descriptors.
+        const auto is_unknown = [](const DataFile& f) { return f.use == DataFile::Use::aof && !f.error.empty(); };
+        if (std::ranges::none_of(files_, is_unknown)) end_conversion();
+        return;
+    }
+    if (has_writer() || !deps_.role.has_data || deps_.append_log.refusal() != nullptr) return;
+    Conversion& conversion = *conversion_;
+    if (conversion.step != next->use) conversion = {.is_from_startup = conversion.is_from_startup, .step = next->use};
+    const std::int64_t now_us = deps_.clock.steady_us();
+    if (now_us < conversion.retry_at_us) return;
+    conversion.retry_delay_us = std::clamp(2 * conversion.retry_delay_us, kMinRetryUs, kMaxRetryUs);
+    conversion.retry_at_us = now_us + conversion.retry_delay_us;
+    const bool is_aof = next->use == DataFile::Use::aof;
+    log_notice("{} does not match encryption-key-file. Scheduling {}", next->path, is_aof ? "a rewrite" : "a save");
+    if (is_aof)
+        deps_.append_log.schedule_rewrite();
+    else
+        deps_.snapshots.schedule();
+}
+
+void FileEncryption::end_conversion() {
+    conversion_.reset();
+    for (const DataFile& file : files_) {
+        if (is_stale(file)) warn_of_stale_file(file);
+    }
+    const std::string needed = needed_key_ids();
+    log_notice("The conversion of data files has ended. Encryption keys needed: {}", needed.empty() ? "none" : needed);
+}
+
+// ---- INFO
+
+// The current key comes first.
+std::string FileEncryption::needed_key_ids() const {
+    std::set<OptionalKey> keys = writer_keys_;
+    for (const DataFile& file : files_) {
+        keys.insert(file.key);
+        if (file.error.empty()) continue;
+        for (const encryption::KeyId id : encrypted_files().keys().ids()) keys.insert(id);  // it may use any of them
+    }
+    std::string text = current_key_ ? key_id_text(*current_key_) : "";
+    for (const OptionalKey& key : keys) {
+        if (key && key != current_key_) text += (text.empty() ? "" : ",") + key_id_text(*key);
+    }
+    return text;
+}
+
+FileEncryption::Report FileEncryption::report() const {
+    if (!uses_keys() && !conversion_) return {.status = "off"};
+    const std::int64_t scratch_files = current_key_ ? ScratchPolicy::plain_files() : 0;
+    Report report{.status = "on", .needed_key_ids = needed_key_ids()};
+    if (current_key_) report.key_id = key_id_text(*current_key_);
+    report.stale_files = report.plain_files = scratch_files;
+    for (const DataFile& file : files_) {
+        if (!is_stale(file)) continue;
+        ++report.stale_files;
+        if (!file.key && file.error.empty()) ++report.plain_files;
+    }
+    if (report.stale_files > 0) report.status = "stale-files";
+    if (conversion_ || scratch_files > 0) report.status = "converting";
+    return report;
+}
+
+}  // namespace keel

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// encryption-key-file: gives data_files() its keys, and converts stale files: those that do not use the current key,
+// or are encrypted although encryption is off.
+//
+//     startup, CONFIG SET ─> scan ─> stale AOF: rewrite ─> scan ─> stale snapshot: save ─> scan ─> done
+//
+// The file headers are the only persistent state, so a restart resumes a conversion. While any key is in use, a thread
+// repeats the scan for INFO.
+//
+// Invariants:
+//   1. A key file is accepted only if it opens every file that startup reads, and those that are being written.
+//   2. Disabling encryption keeps the keys in memory, for reading.
+//   3. Only startup and CONFIG SET begin a conversion, so a snapshot that is copied in for a restore is not replaced.
+//   4. A conversion replaces only files that the server replaces anyway: an open AOF, and a snapshot with save points.
+//
+// Not here: the format (persistence/encryption), and scratch files (persistence/scratch_policy.h).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "protocol/base/background.h"
+#include "server/storage/key_usage.h"
+
+namespace keel {
+
+struct StorageDependencies;
+
+class FileEncryption {
+  public:
+    // `is_receiving`: whether this replica is storing or loading a primary's snapshot.
+    FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving);
+
+    // At startup, before any data file is opened.
+    [[nodiscard]] Status start();
+    // Reads the key file, and checks invariant 1. It has no effect until apply_keys(), which cannot be undone and so
+    // follows a CONFIG SET that has succeeded as a whole.
+    [[nodiscard]] Status prepare_keys();
+    void apply_keys();
+    // Several times a second, except during loading.
+    void cron();
+
+    struct Report {
+        Bytes status;
+        std::string key_id{};          // empty if encryption is off
+        std::string needed_key_ids{};  // separated by commas
+        std::int64_t stale_files = 0;
+        std::int64_t plain_files = 0;  // those of stale_files that are not encrypted
+    };
+    [[nodiscard]] Report report() const;
+
+  private:
+    using OptionalKey = std::optional<encryption::KeyId>;  // none: plain
+
+    struct Prepared {
+        encryption::KeyRing ring;
+        std::vector<DataFile> files;
+    };
+    struct Conversion {
+        bool is_from_startup = false;
+        std::optional<DataFile::Use> step{};
+        std::int64_t retry_delay_us = 0;
+        std::int64_t retry_at_us = 0;
+    };
+
+    [[nodiscard]] DataPaths paths() const;
+    [[nodiscard]] bool has_writer() const;
+    [[nodiscard]] bool is_stale(const DataFile& file) const { return !file.error.empty() || file.key != current_key_; }
+    [[nodiscard]] bool is_convertible(const DataFile& file) const;
+    [[nodiscard]] bool uses_keys() const;
+    [[nodiscard]] std::string needed_key_ids() const;
+    [[nodiscard]] Status check_files(const Prepared& next) const;
+    [[nodiscard]] Status check_removed_keys(const Prepared& next) const;
+    [[nodiscard]] Status start_scanner();
+    void install_keys();
+    void begin_scan();
+    void continue_conversion();
+    void end_conversion();
+
+    const StorageDependencies& deps_;
+    std::function<bool()> is_receiving_;
+    std::optional<Prepared> prepared_;
+    OptionalKey current_key_;
+    std::set<OptionalKey> writer_keys_;  // earlier keys, which a running save, rewrite or full sync may be using
+    std::vector<DataFile> files_;        // from the last scan
+    std::optional<Conversion> conversion_;
+    std::uint64_t generation_ = 0;  // counts changes of the keys, which invalidate a running scan
+    std::int64_t next_scan_us_ = 0;
+    std::unique_ptr<Background> scanner_;  // null until a key is used
+};
+
+}  // namespace keel
