@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Every reason for suspending a client handles timeouts, disconnects, CLIENT UNBLOCK, role changes and MULTI.
+"""Every reason for suspending a client handles timeouts, disconnects, CLIENT UNBLOCK, role changes, MULTI and tracing.
 
 A function with the name of a WaitReason (server/core/waiters.h) prepares such a wait. Each reason has a test for each event, which
 shows either its effect, or that it has none and the request still completes."""
@@ -26,13 +26,14 @@ import tiers
 from keel import ROOT, Server, free_port, keel_only, plain_only, stopped, wait_for
 from migrations import delayed_migration
 from played_connector import PlayedConnector, store_line
+from request_phases import DELAY_US, inject_delay, traces
 from resp import Error
 from tracing import needs_strace, wait_until_traced
 
 pytestmark = [keel_only, plain_only]
 
 LONG_MS = 600000
-EVENTS = ("timeout", "disconnect", "CLIENT UNBLOCK", "role change", "MULTI")
+EVENTS = ("timeout", "disconnect", "CLIENT UNBLOCK", "role change", "MULTI", "tracing")
 PATIENT_NODE = {"cluster-node-timeout": LONG_MS, "cluster-manual-failover-timeout": LONG_MS, "cluster-ping-interval": 100,
                 "shutdown-timeout": 0}
 ABORTED = Error("EXECABORT Transaction discarded because of previous errors.")
@@ -472,6 +473,27 @@ def test_a_role_change_stops_a_migration_whose_client_has_left(wait):
     assert run(wait.server, "REPLICAOF", "127.0.0.1", free_port()) == "OK"
     assert wait.server.info("stats")["migrate_cached_sockets"] == "0"
     assert run(wait.server, "GET", "key") == b"1"
+
+
+# ---- Tracing
+
+@reasons("tracing", keys, acknowledgements, migration, store_job, store_sync, sliced_reply, session_read, slot_order, state_file,
+         sites, site_request, shutdown, *DEFERRED)
+def test_a_delay_appears_in_the_phase_of_its_reason(wait, request):
+    reason = request.node.callspec.params["wait"]
+    phase = {key_load: "cold_value", store_load: "database"}.get(reason, reason.__name__)
+    with suspended(wait) as (client, client_id):
+        if reason in (keys, store_job):  # these waits do not make a request slow
+            assert run(wait.server, "CONFIG", "SET", "trace-slower-than", 0) == "OK"
+        inject_delay()
+        if wait.release:
+            assert_completes(wait, client)
+        else:
+            assert [run(wait.server, "CLIENT", "UNBLOCK", client_id), client.read()] == [1, wait.timeout_reply]
+    [trace] = [trace for trace in traces(wait.server, client_id=client_id) if trace.command not in ("client|id", "ping")]
+    assert trace.usec[phase] >= DELAY_US
+    assert trace.command.split("|")[0].upper() in wait.command(LONG_MS)
+    assert trace.error == getattr(wait.reply if wait.release else wait.timeout_reply, "code", "")
 
 
 # ---- MULTI
