@@ -339,7 +339,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
              test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_otlp_export test_apply_queue test_stranded_clients
              test_tier_faults test_tier_timeout test_tier_loading test_tier_persistence test_tier_capacity test_sites_storage
-             test_sites_commands test_sites_guards
+             test_sites_commands test_sites_guards test_request_phases
              test_precomputed_commands test_large_writes test_cluster_fanout test_search_cluster_queries test_search_commands)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file

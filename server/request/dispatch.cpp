@@ -31,6 +31,9 @@ namespace {
     return call.command != nullptr && session.consistency.prefix == nullptr && session.authenticated &&
            has_prefix_form(call.words);
 }
+
+// The answer of a command that waited is muted if the one it did not give would have been.
+void resume_reply(Session& session) { session.reply.set_muted(session.reply_mode != ReplyMode::on); }
 }  // namespace
 
 Dispatcher::Dispatcher(Server& server)
@@ -479,9 +482,6 @@ void Dispatcher::begin_reply(Session& session) {
     if (session.reply_mode == ReplyMode::skip_next) session.reply_mode = ReplyMode::skip_this;
     session.reply.set_muted(true);
 }
-
-// The answer of a command that waited is muted if the one it did not give would have been.
-void Dispatcher::resume_reply(Session& session) { session.reply.set_muted(session.reply_mode != ReplyMode::on); }
 
 void Dispatcher::end_reply(Session& session) {
     if (session.parked == Parked::blocked) [[unlikely]] {

@@ -147,7 +147,6 @@ class Dispatcher final : public Executor {
     void advance_time(std::uint64_t took_ns);
     void suspend(Session& session, Call& call);
     void begin_reply(Session& session);
-    static void resume_reply(Session& session);
     void end_reply(Session& session);
 
     Server& server_;

@@ -29,7 +29,9 @@ SPECIAL = {
     "oom-score-adj-values": ("Process", "oom_score_values"),
     "replicaof": ("Replication", "primary_host"),
     "save": ("Snapshot", "save"),
+    "trace-sample-rate": ("Tracing", "sample_rate"),
 }
+NESTED_AREAS = {"Tracing": "tracing"}
 
 
 def read_text(path):
@@ -65,7 +67,7 @@ class Usage:
 
     def __init__(self, sources):
         self.sources = {path: re.sub(r"//.*", "", text) for path, text in sources.items()}
-        self.area_names = dict(re.findall(r"const (\w+)& (\w+);", read_text("conf/settings_view.h")))
+        self.area_names = dict(re.findall(r"const (\w+)& (\w+);", read_text("conf/settings_view.h")), **NESTED_AREAS)
         headers = "".join(path.read_text() for path in pathlib.Path(ROOT, "conf/settings").glob("*.h"))
         self.methods = re.findall(r"(\w+)\([^()]*\) const \{([^{}]*)\}", headers)
         self.members = collections.defaultdict(list)

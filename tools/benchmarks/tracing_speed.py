@@ -23,8 +23,9 @@ from .results import print_markdown_table
 CASES = {"off": (-1, 0.0, False), "default": (10_000, 0.0, False), "1 %": (10_000, 0.01, False), "1 %, exported": (10_000, 0.01, True)}
 FSYNC = ["--appendonly", "yes", "--appendfsync", "always"]
 # request, pipeline, settings
-ROWS = {"GET": ("get", 1, []), "GET, pipelines of 16": ("get", 16, []), "SET, pipelines of 16": ("set", 16, []),
-        "SET, pipelines of 16, appendfsync always": ("set", 16, FSYNC)}
+ROWS: dict[str, tuple[str, int, list[str]]] = {
+    "GET": ("get", 1, []), "GET, pipelines of 16": ("get", 16, []), "SET, pipelines of 16": ("set", 16, []),
+    "SET, pipelines of 16, appendfsync always": ("set", 16, FSYNC)}
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
