@@ -203,7 +203,7 @@ bool Log::write_postponed() {
         const std::uint64_t under_way = chain_.offset() - durable_.offset();
         return when_synced_ || !syncs_.has_room_for(buffered_, under_way, file_, now_ms_);
     }
-    if (overlap_.is_allowed() && !gone_by(last_sync_ms_, SyncLanes::kMostMs)) return false;
+    if (overlap_.is_allowed() && !gone_by(last_sync_ms_, kSecondMs)) return false;  // later, the disk has stalled
     if (postponed_ms_ == 0) postponed_ms_ = now_ms_;
     if (!gone_by(postponed_ms_, kMostPostponedMs)) return true;
     ++delayed_syncs_;
@@ -300,15 +300,18 @@ void Log::drop_kept() {
 // ---- sync
 
 void Log::sync_if_due() {
-    if (mode_ != Mode::on || !dirty_ || (sync_suspended() && !sync_requested_)) return;
+    if (mode_ != Mode::on || !dirty_) return;
+    const bool is_requested =
+        sync_requested_ || (overlap_.is_requested() && (!overlap_.is_paused() || gone_by(last_sync_ms_, kSecondMs)));
+    if (sync_suspended() && !is_requested) return;
     if (syncs_.any() && (!always() || when_synced_ || !syncs_.has_room(file_, now_ms_))) return;
-    switch (sync_requested_ && !always() ? Aof::Fsync::everysec : settings_.fsync) {
+    switch (is_requested && !always() ? Aof::Fsync::everysec : settings_.fsync) {
         case Aof::Fsync::no:
             if (chain_.unsealed() > 0 && gone_by(last_seal_ms_, kSecondMs)) static_cast<void>(put_buffer(true));
             return;
         case Aof::Fsync::always: break;
         case Aof::Fsync::everysec:
-            if (!sync_requested_ && !gone_by(last_sync_ms_, kSecondMs) && kept_bytes_ < kSyncAtKept) return;
+            if (!is_requested && !gone_by(last_sync_ms_, kSecondMs) && kept_bytes_ < kSyncAtKept) return;
             // What is durable is sealed.
             if (chain_.unsealed() > 0 && buffer_.empty() && !put_buffer(true)) return;
             break;
@@ -321,7 +324,7 @@ void Log::start_sync() {
     if (!syncs_.begin(file_, durable_.position(), chain_, now_ms_, sync_failed_, done)) return;
     dirty_ = false;
     sync_requested_ = sync_requested_ && !buffer_.empty();
-    overlap_.begin_sync(syncs_.are_quick());
+    overlap_.begin_sync(buffer_.empty());
     last_sync_ms_ = now_ms_;
 }
 

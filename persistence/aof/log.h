@@ -111,8 +111,10 @@ class Log final : public Durability {
     // What was appended so far is synced soon, under any appendfsync.
     // `is_frequent`: see SyncOverlap.
     void request_sync(bool is_frequent = false) {
-        sync_requested_ = true;
-        if (is_frequent) overlap_.request();
+        if (is_frequent)
+            overlap_.request();
+        else
+            sync_requested_ = true;
     }
     // A child is at work (no-appendfsync-on-rewrite).
     void set_child_active(bool active) { child_active_ = active; }

@@ -42,7 +42,6 @@ class SyncLanes {
     explicit SyncLanes(Helper& helper) : helper_(helper) {}
 
     [[nodiscard]] bool any() const { return running_ > 0; }
-    [[nodiscard]] bool are_quick() const { return typical_us_ < kMostMs * 1000; }
     // Whether a sync of `file` may begin beside those that run. `now_ms`: Unix time.
     [[nodiscard]] bool has_room(const std::shared_ptr<AppendFile>& file, std::int64_t now_ms) const;
     // The same, for so many bytes of which a sync is to be worth its price beside others that are `under_way`.

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Whether a write may run during an fsync under `appendfsync everysec`.
+// Frequent fsyncs under `appendfsync everysec`, and the writes that overlap them.
 //
-// Normally it waits in memory, because the kernel can block it. But if a caller requests fsyncs all the time, a process
-// crash would then usually lose acknowledged writes. So writes overlap those fsyncs, unless that has delayed the event loop.
+// Normally a write waits in memory during an fsync, because the kernel can block it. But if a caller requests fsyncs
+// all the time, a process crash would then usually lose acknowledged writes. So writes overlap those fsyncs. If that
+// delays the event loop, the frequent fsyncs pause, and the log behaves as without them: it syncs once per second.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
-#include <utility>
 
 namespace keel::aof {
 
@@ -17,16 +17,27 @@ class SyncOverlap {
     using Clock = std::chrono::steady_clock;
 
     void request() { is_requested_ = true; }
-    void begin_sync(bool is_disk_quick) { is_allowed_ = std::exchange(is_requested_, false) && is_disk_quick; }
-    [[nodiscard]] bool is_allowed() const { return is_allowed_ && Clock::now() >= paused_until_; }
+    [[nodiscard]] bool is_requested() const { return is_requested_; }
+    [[nodiscard]] bool is_paused() const { return Clock::now() < paused_until_; }
 
-    // After an overlapping write. Blocked writes take about 0.5 % of the time. The limit is for a paused process.
+    // `covers_all`: nothing waits to be written.
+    void begin_sync(bool covers_all) {
+        is_allowed_ = is_requested_ && !is_paused();
+        if (covers_all) is_requested_ = false;
+    }
+    // Whether writes overlap the running fsync.
+    [[nodiscard]] bool is_allowed() const { return is_allowed_; }
+
+    // After an overlapping write. A token bucket limits blocked writes to 5 % of the time. Its burst absorbs a
+    // preempted thread, and the limit of the pause is for a stopped process.
     void end_write(Clock::time_point began) {
         constexpr std::chrono::milliseconds kBlocked{1};
-        constexpr int kPauseFactor = 200;
-        constexpr Clock::duration kMaxPause = std::chrono::seconds{30};
-        if (const auto took = Clock::now() - began; took > kBlocked)
-            paused_until_ = began + took + std::min(kPauseFactor * took, kMaxPause);
+        constexpr int kPauseFactor = 20;
+        constexpr std::chrono::milliseconds kBurst{500};
+        constexpr std::chrono::seconds kMaxPause{30};
+        const auto now = Clock::now();
+        if (const auto took = now - began; took > kBlocked)
+            paused_until_ = std::min(std::max(paused_until_, now - kBurst) + kPauseFactor * took, now + kMaxPause);
     }
 
   private:

@@ -70,3 +70,14 @@ def stalled_fsync(*servers, path=None):
             cleanup.callback(tracer.kill)
             wait_until_traced(server)
         yield
+
+
+@contextlib.contextmanager
+def faulty_fsync(server, fault):
+    command = [needs_strace(), "-f", "-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:" + fault, "-o", "/dev/null"]
+    with subprocess.Popen(command + ["-p", str(server.pid)], stderr=subprocess.DEVNULL) as tracer:
+        try:
+            wait_until_traced(server)
+            yield
+        finally:
+            tracer.terminate()

@@ -7,9 +7,9 @@ import pytest
 
 from group import QUICK, linked, primary, replica_of, replication, together
 from keel import keel_only, plain_only, stopped, wait_for
-from levels import call
+from levels import call, faulty_fsync
 from resp import encode
-from test_voters_availability import AOF, WRITABLE, faulty_fsync, group, serving
+from test_voters_availability import AOF, WRITABLE, group, serving
 from test_voters_membership import start_again, stop
 
 pytestmark = [keel_only, plain_only]

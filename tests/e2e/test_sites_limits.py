@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Sites at the limits of memory, output buffers, the disk and the size of a group."""
 import resource
+import time
 
 import pytest
 
 from keel import keel_only, wait_for
-from levels import code
+from levels import code, faulty_fsync
 from site_harness import form_group
 
 pytestmark = keel_only
@@ -76,3 +77,15 @@ def test_eight_sites_converge(start):
             site.run("INCR s:n; SADD s:names " + site.name)
     keys = group.converge()
     assert keys[b"s:n"].value == b"8" and len(keys[b"s:names"].value) == 8
+
+
+def test_acknowledged_writes_do_not_wait_in_memory_for_the_fsyncs_of_a_site(start):
+    """They may for the regular fsync of everysec, which here takes 5 % of the time."""
+    eu, _ = form_group(start)
+    unwritten = 0
+    with faulty_fsync(eu.server, "delay_enter=50000"):
+        for _ in range(100):
+            eu("INCR", "s:n")
+            unwritten += eu.server.info("persistence")["aof_buffer_length"] != "0"
+            time.sleep(0.02)
+    assert unwritten < 50

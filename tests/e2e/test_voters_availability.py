@@ -6,21 +6,19 @@ import select
 import shutil
 import signal
 import socket
-import subprocess
 import time
 
 import pytest
 
 from group import replication, together
 from keel import free_port, keel_only, plain_only, stopped, wait_for
-from levels import call, code, stalled_fsync
+from levels import call, code, faulty_fsync, stalled_fsync
 from resp import Closed
 from slicing import fill
 from surroundings import SmallDisk
 from test_apply_queue import CONFIG as QUEUE_CONFIG, pinned
 from test_voters import ready, state
 from test_voters_membership import address, full_disk, listed_ports, problems, start_again, stop
-from tracing import needs_strace, wait_until_traced
 
 pytestmark = [keel_only, plain_only]
 VOTERS = {"consistency-voters": 3}
@@ -390,17 +388,6 @@ def test_a_primary_with_a_full_disk_stays_if_no_majority_could_replace_it(start)
         assert call(primary, "SET", "k", "x" * 100_000).code == "MISCONF"
     assert serving(servers[:2], "STRONG") is primary
     assert "handing over" not in primary.log()
-
-
-@contextlib.contextmanager
-def faulty_fsync(server, fault):
-    command = [needs_strace(), "-f", "-e", "trace=fdatasync,fsync", "-e", "inject=fdatasync,fsync:" + fault, "-o", "/dev/null"]
-    with subprocess.Popen(command + ["-p", str(server.pid)], stderr=subprocess.DEVNULL) as tracer:
-        try:
-            wait_until_traced(server)
-            yield
-        finally:
-            tracer.terminate()
 
 
 def test_a_primary_whose_fsync_fails_hands_over(start):

@@ -292,17 +292,17 @@ TEST_CASE_METHOD(OnEverysec, "log: under everysec a write waits two seconds for 
     CHECK(life.log.buffer_bytes() == 0);
 }
 
-TEST_CASE_METHOD(OnEverysec, "log: a write waits for a frequent sync only once that is slow") {
+TEST_CASE_METHOD(OnEverysec, "log: a write waits for a frequent sync only once the disk has stalled") {
     life.set("a", "1");
     life.log.request_sync(/*is_frequent=*/true);
     life.turn(1);
     REQUIRE(life.log.sync_pending());
     const std::uint64_t covered = life.log.written_offset();
     life.set("b", "2");
-    life.turn(1);
+    life.turn(900);
     CHECK(life.log.buffer_bytes() == 0);
     life.set("c", "3");
-    life.turn(aof::SyncLanes::kMostMs);
+    life.turn(100);
     CHECK(life.log.buffer_bytes() > 0);
     life.helper.run_all();
     CHECK(life.log.durable_offset() == covered);

@@ -5,18 +5,28 @@
 
 namespace keel::aof {
 
-TEST_CASE("sync overlap: only on request, on a quick disk, and until a write blocks") {
+TEST_CASE("sync overlap: a request lasts until an fsync covers all writes") {
     SyncOverlap overlap;
-    const auto allows = [&overlap](bool is_requested, bool is_disk_quick) {
-        if (is_requested) overlap.request();
-        overlap.begin_sync(is_disk_quick);
-        return overlap.is_allowed();
-    };
-    CHECK(allows(true, true));
-    CHECK_FALSE(allows(false, true));
-    CHECK_FALSE(allows(true, false));
+    overlap.request();
+    overlap.begin_sync(/*covers_all=*/false);
+    CHECK(overlap.is_requested());
+    overlap.begin_sync(/*covers_all=*/true);
+    CHECK(overlap.is_allowed());
+    overlap.begin_sync(/*covers_all=*/true);
+    CHECK_FALSE(overlap.is_allowed());
+}
+
+TEST_CASE("sync overlap: a blocked write pauses the next fsyncs, and no write waits for the running one") {
+    SyncOverlap overlap;
+    overlap.request();
+    overlap.begin_sync(/*covers_all=*/true);
+    CHECK_FALSE(overlap.is_paused());
     overlap.end_write(SyncOverlap::Clock::now() - std::chrono::seconds{10});
-    CHECK_FALSE(allows(true, true));
+    CHECK(overlap.is_paused());
+    CHECK(overlap.is_allowed());
+    overlap.request();
+    overlap.begin_sync(/*covers_all=*/true);
+    CHECK_FALSE(overlap.is_allowed());
 }
 
 }  // namespace keel::aof
