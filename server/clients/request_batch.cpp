@@ -42,6 +42,18 @@ std::size_t encoded_bytes(std::span<const Bytes> words) {
     return bytes;
 }
 
+template <TraceMode kMode>
+[[gnu::always_inline]] inline Ran execute_request(Dispatcher& dispatcher, Session& session, Call& call) {
+    TraceHooks& traces = dispatcher.traces();
+    if (kMode != TraceMode::none && traces.take_sample()) [[unlikely]]
+        return traces.execute_sampled(session, call);
+    if (kMode != TraceMode::holds || session.traces_next) return dispatcher.execute(session, call);
+    const CallStart start{dispatcher.lap(), session.reply.errors_written(), session.db_index};
+    const Ran ran = dispatcher.execute(session, call);
+    if (ran == Ran::done) traces.after_request(session, call, start);
+    return ran;
+}
+
 }  // namespace
 
 // ---- Parsing ----
@@ -209,7 +221,7 @@ void RequestBatch::prepare() {
     prefetch.fetch();
 }
 
-template <bool kSelectsTraces>
+template <TraceMode kMode>
 [[gnu::always_inline]] inline void RequestBatch::execute_items() {
     for (Item& item : items_) {
         Connection* const connection = item.connection;
@@ -218,9 +230,7 @@ template <bool kSelectsTraces>
         if (session.closing || session.close_after_reply) continue;
         running_item_ = &item;
         running_ = connection;
-        TraceHooks& traces = deps_.dispatcher.traces();
-        const Ran ran = kSelectsTraces && traces.select() ? traces.execute_selected(session, item.call)
-                                                          : deps_.dispatcher.execute(session, item.call);
+        const Ran ran = execute_request<kMode>(deps_.dispatcher, session, item.call);
         running_ = nullptr;
         deps_.write_queue.add(*connection);
         if (ran == Ran::parked) [[unlikely]] {
@@ -242,7 +252,10 @@ template <bool kSelectsTraces>
     }
 }
 
-[[gnu::noinline]] void RequestBatch::execute_items_with_traces() { execute_items<true>(); }
+[[gnu::noinline]] void RequestBatch::execute_items_with_traces() {
+    if (deps_.dispatcher.traces().mode() == TraceMode::samples) return execute_items<TraceMode::samples>();
+    execute_items<TraceMode::holds>();
+}
 
 void RequestBatch::run() {
     // Drop the requests of clients that were closed after they were read.
@@ -251,10 +264,10 @@ void RequestBatch::run() {
     if (items_.empty()) return;
     prepare();
     deps_.dispatcher.begin_laps();
-    if (deps_.dispatcher.traces().is_selecting())
+    if (deps_.dispatcher.traces().mode() != TraceMode::none)
         execute_items_with_traces();
     else [[likely]]
-        execute_items<false>();
+        execute_items<TraceMode::none>();
     deps_.dispatcher.end_batch();
     items_.clear();
     words_.clear();

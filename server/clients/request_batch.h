@@ -35,6 +35,7 @@ class Sessions;
 class TurnBudget;
 class WriteQueue;
 struct Stats;
+enum class TraceMode : std::uint8_t;
 
 class RequestBatch {
   public:
@@ -104,7 +105,7 @@ class RequestBatch {
     std::size_t add_plain(Connection& connection, Bytes input);
     void keep_rest(Connection& connection, Bytes rest);
     void prepare();
-    template <bool kSelectsTraces>
+    template <TraceMode kMode>
     void execute_items();
     void execute_items_with_traces();
     bool run_before(Bytes rest);

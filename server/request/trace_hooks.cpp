@@ -31,10 +31,9 @@ RequestPhase phase_of_parked(const Waiters& waiters, const Session& session) {
 void TraceHooks::apply_settings() {
     const Tracing& settings = server_.settings.latency.tracing;
     slow_ns_ = settings.slower_than_us < 0 ? kNever : static_cast<std::uint64_t>(settings.slower_than_us) * 1000;
-    watches_holds_ = slow_ns_ != kNever && replies_may_wait_for_disk(server_.settings);
-    is_selecting_ = watches_holds_ || settings.sample_rate > 0;
+    mode_ = settings.sample_rate > 0 ? TraceMode::samples : TraceMode::none;
+    if (slow_ns_ != kNever && replies_may_wait_for_disk(server_.settings)) mode_ = TraceMode::holds;
     until_sampled_ = server_.tracer->draw_sample_interval();
-    until_selected_ = watches_holds_ ? 1 : until_sampled_;
 }
 
 CallStart TraceHooks::start_of(const Session& session) const {
@@ -56,13 +55,8 @@ void TraceHooks::open(Session& session, const Call& call, const CallStart& start
 
 // ---- Requests that are opened before they run
 
-Ran TraceHooks::execute_selected(Session& session, Call& call) {
-    if (watches_holds_ && --until_sampled_ != 0) {
-        until_selected_ = 1;
-        return execute_watched(session, call);
-    }
+Ran TraceHooks::execute_sampled(Session& session, Call& call) {
     until_sampled_ = server_.tracer->draw_sample_interval();
-    until_selected_ = watches_holds_ ? 1 : until_sampled_;
     begin(session, call, !session.is_obeyed && session.client_class != ClientClass::replica);
     return end(session, server_.dispatcher.execute(session, call));
 }
@@ -102,17 +96,10 @@ Ran TraceHooks::end(Session& session, Ran ran) {
     if (ran == Ran::parked) session.traces_next = true;
 }
 
-Ran TraceHooks::execute_watched(Session& session, Call& call) {
-    if (session.traces_next) return execute_traced(session, call, false);
-    const CallStart start = start_of(session);
-    const Ran ran = server_.dispatcher.execute(session, call);
-    if (ran == Ran::done) record_if_notable(session, call, start);
-    return ran;
-}
-
 [[gnu::noinline]] void TraceHooks::on_result(Session& session, const Call& call, const CallStart& start) {
     if (std::exchange(awaits_exec_, false)) server_.call_recorder.update_thresholds();
-    if (!watches_holds_) record_if_notable(session, call, start);
+    has_result_ = mode_ == TraceMode::holds;
+    if (!has_result_) record_if_notable(session, call, start);
 }
 
 void TraceHooks::trace_running_exec() {
@@ -121,6 +108,7 @@ void TraceHooks::trace_running_exec() {
 }
 
 void TraceHooks::record_if_notable(Session& session, const Call& call, const CallStart& start) {
+    has_result_ = false;
     const std::uint64_t ended = server_.dispatcher.lap();
     // If the request has set a parent, it may be a transaction that contains CLIENT TRACEPARENT.
     const bool is_wanted = session.traces_next || CycleClock::ns(ended - start.ticks) >= slow_ns_;

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Decides which requests the RequestTracer records. A fast request that does not wait reaches no hook, because each is
-// behind a branch that the dispatcher or the batch takes anyway:
+// Decides which requests the RequestTracer records. A fast request that does not wait calls no hook. Most are behind
+// a branch that the dispatcher has anyway:
 //
 //     the request                                  hook               behind
 //     is deferred, or blocks                       on_wait            those outcomes
 //     is slow, or waits for the voters             on_result          the slow log's threshold; Session::holds_reply
 //     has a parent, or was deferred                execute_traced     Session::traces_next, which ends a simple run
-//     is sampled, or may wait for a disk           execute_selected   is_selecting(), once for each batch
+//     is sampled                                   execute_sampled    mode(), once for each batch
+//     waits for an fsync or a database's commit    after_request      likewise
 //
-// Invariant: while watches_holds_ is set, execute_selected() sees every request, and takes the place of on_result().
+// Invariant: in TraceMode::holds, on_result() leaves the request to after_request(), when its holds are in place.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +23,9 @@ namespace keel {
 
 struct Server;
 
+// What a batch checks for each request. Each mode includes the one before it.
+enum class TraceMode : std::uint8_t { none, samples, holds };
+
 class TraceHooks {
   public:
     explicit TraceHooks(Server& server) : server_(server) {}
@@ -30,10 +34,13 @@ class TraceHooks {
     // The execution time from which on_result() must be called.
     [[nodiscard]] std::uint64_t threshold_ns() const { return awaits_exec_ ? 0 : slow_ns_; }
 
-    // If true, each request for which select() is true must run through execute_selected().
-    [[nodiscard]] bool is_selecting() const { return is_selecting_; }
-    [[nodiscard]] bool select() { return --until_selected_ == 0; }
-    Ran execute_selected(Session& session, Call& call);
+    [[nodiscard]] TraceMode mode() const { return mode_; }
+    // Counts a request. If true, that must run through execute_sampled().
+    [[nodiscard]] bool take_sample() { return --until_sampled_ == 0; }
+    Ran execute_sampled(Session& session, Call& call);
+    void after_request(Session& session, const Call& call, const CallStart& start) {
+        if (has_result_ || session.has_held_output()) record_if_notable(session, call, start);
+    }
 
     // `is_busy`: during a slow script.
     Ran execute_traced(Session& session, Call& call, bool is_busy);
@@ -51,15 +58,13 @@ class TraceHooks {
     void open(Session& session, const Call& call, const CallStart& start, bool is_sampled);
     void begin(Session& session, const Call& call, bool is_sampled);
     Ran end(Session& session, Ran ran);
-    Ran execute_watched(Session& session, Call& call);
     void record_if_notable(Session& session, const Call& call, const CallStart& start);
 
     Server& server_;
     std::uint64_t slow_ns_ = kNever;
-    std::uint64_t until_selected_ = kNever;  // requests
-    std::uint64_t until_sampled_ = kNever;   // the same, while all are selected
-    bool is_selecting_ = false;
-    bool watches_holds_ = false;  // any reply may wait for an fsync or a write-through store
+    std::uint64_t until_sampled_ = kNever;  // requests
+    TraceMode mode_ = TraceMode::none;
+    bool has_result_ = false;  // on_result() has left one to after_request()
     bool awaits_exec_ = false;
 };
 
