@@ -4,8 +4,10 @@
 #include "server/otlp/span_encoder.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 
+#include "protocol/base/check.h"
 #include "protocol/base/host.h"
 #include "protocol/base/number.h"
 #include "protocol/base/utf8.h"
@@ -23,37 +25,54 @@ struct QuotedText {
     Bytes text;
 };
 
-[[gnu::always_inline]] inline char* extend(JsonBuffer& out, std::size_t size) {
-    out.resize(out.size() + size);
-    return out.data() + out.size() - size;
+constexpr std::size_t max_size_of(Bytes text) { return text.size(); }
+constexpr std::size_t max_size_of(std::uint64_t /*number*/) { return kIntegerChars; }
+constexpr std::size_t max_size_of(HexId /*id*/) { return 16; }
+constexpr std::size_t max_size_of(QuotedText part) { return 2 + part.text.size() * Bytes{R"(\\xNN)"}.size(); }
+
+// Each returns the end of what it has written.
+[[gnu::always_inline]] inline char* write_part(char* at, Bytes text) {
+    std::memcpy(at, text.data(), text.size());
+    return at + text.size();
 }
 
-[[gnu::always_inline]] inline void put_part(JsonBuffer& out, Bytes text) {
-    if (!text.empty()) std::memcpy(extend(out, text.size()), text.data(), text.size());
+char* write_part(char* at, std::uint64_t number) { return at + write_unsigned(at, number); }
+
+char* write_part(char* at, HexId id) {
+    static constexpr auto kDigitPairs = [] {
+        constexpr Bytes kDigits = "0123456789abcdef";
+        std::array<std::array<char, 2>, 256> pairs{};
+        for (std::size_t i = 0; i < pairs.size(); ++i) pairs[i] = {kDigits[i / 16], kDigits[i % 16]};
+        return pairs;
+    }();
+    for (std::size_t i = 0; i < 8; ++i) store(at + 2 * i, kDigitPairs[(id.value >> (56 - 8 * i)) & 255U]);
+    return at + 16;
 }
 
-void put_part(JsonBuffer& out, std::uint64_t number) {
-    const std::size_t begin = out.size();
-    out.resize(begin + write_unsigned(extend(out, kIntegerChars), number));
-}
-
-void put_part(JsonBuffer& out, HexId id) {
-    char* const digits = extend(out, 16);
-    for (unsigned i = 0; i < 16; ++i) digits[i] = "0123456789abcdef"[(id.value >> (60 - 4 * i)) & 15U];
-}
-
-void put_part(JsonBuffer& out, QuotedText part) {
-    if (std::ranges::all_of(part.text, [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; })) {
-        out.push_back('"');
-        put_part(out, part.text);
-        return out.push_back('"');
-    }
+[[gnu::noinline]] char* write_escaped(char* at, Bytes text) {
     std::string escaped;
-    append_quoted_utf8(escaped, part.text);
-    put_part(out, escaped);
+    append_quoted_utf8(escaped, text);
+    KEEL_CHECK(escaped.size() <= max_size_of(QuotedText{text}));
+    return write_part(at, escaped);
 }
 
-[[gnu::always_inline]] inline void put(JsonBuffer& out, const auto&... parts) { (put_part(out, parts), ...); }
+char* write_part(char* const begin, QuotedText part) {
+    char* at = begin;
+    *at++ = '"';
+    for (const char c : part.text) {
+        if (c < ' ' || c > '~' || c == '"' || c == '\\') return write_escaped(begin, part.text);
+        *at++ = c;
+    }
+    *at++ = '"';
+    return at;
+}
+
+[[gnu::always_inline]] inline void put(JsonBuffer& out, const auto&... parts) {
+    out.reserve((out.size() + ... + max_size_of(parts)));
+    char* at = out.data() + out.size();
+    ((at = write_part(at, parts)), ...);
+    out.resize(static_cast<std::size_t>(at - out.data()));
+}
 
 // Each element of a list is followed by a comma, until this removes the last.
 void end_list(JsonBuffer& out) {
@@ -61,7 +80,7 @@ void end_list(JsonBuffer& out) {
     out.push_back(']');
 }
 
-void put_attribute(JsonBuffer& out, Bytes key, Bytes value) {
+[[gnu::always_inline]] inline void put_attribute(JsonBuffer& out, Bytes key, Bytes value) {
     if (!value.empty()) put(out, R"({"key":")", key, R"(","value":{"stringValue":)", QuotedText{value}, "}},");
 }
 
