@@ -144,9 +144,11 @@ def test_logins_are_audited_once_for_each_connection(start):
 
 def test_tables_show_only_what_the_acl_permits(start):
     users = ["watch on >pw +info", "app on >pw ~app:* +@all", "second on >pw ~* db=1 +@all"]
-    server = start(monitored({"slowlog-log-slower-than": 0, "user": users}))
+    server = start(monitored({"slowlog-log-slower-than": 0, "trace-slower-than": -1, "trace-key-names": "yes", "user": users}))
     hostile = b'app:"<b>\\\n\xff\xc3\xa9'
     with server.client() as c:
+        c.pipeline([["CLIENT", "TRACEPARENT", f"00-{1:032}-{1:016}-01"], ["GET", "secret:key"]])
+
         def tables_of(user):
             c.pipeline([["SELECT", 0], ["SET", hostile, "x" * 100], ["SET", "secret:key", "secret value"],
                         ["SET", "app:" + "long" * 100 + "secret", 1], ["SELECT", 1], ["SET", "other:key", 1]])
