@@ -19,6 +19,7 @@ from .node import Node
 from .options import KEEL_SERVER, positive
 from .results import print_markdown_table
 
+KEYS = 100_000
 # trace-slower-than, trace-sample-rate, whether spans are exported
 CASES = {"off": (-1, 0.0, False), "default": (10_000, 0.0, False), "1 %": (10_000, 0.01, False), "1 %, exported": (10_000, 0.01, True)}
 FSYNC = ["--appendonly", "yes", "--appendfsync", "always"]
@@ -44,8 +45,8 @@ def measure_row(options: argparse.Namespace, endpoint: str, row: str) -> list[st
     with ExitStack() as stack:
         node = Node(stack, options.server, "--enable-protected-configs", "yes", *settings)
         node.pin_threads(SERVER_CORE)
-        load = [options.generator, "--port", node.port, "--keys", 100_000, "--milliseconds", options.milliseconds]
-        run_load([*load, "--request", "set", "--pipeline", 16])
+        load = [options.generator, "--port", node.port, "--keys", KEYS, "--milliseconds", options.milliseconds]
+        node.do("MSET", *(word for number in range(KEYS) for word in ("key:%012d" % number, "x" * 64)))
         for number in range(options.rounds):
             for name, (slower_than, rate, is_exported) in list(CASES.items())[::-1 if number % 2 else 1]:
                 node.do("CONFIG", "SET", "trace-slower-than", slower_than, "trace-sample-rate", rate,
