@@ -33,7 +33,7 @@ target_link_libraries(keel_client PUBLIC keel_protocol keel_options OpenSSL::SSL
 keel_join_sources(keel_client)
 
 add_library(keel_rdb_checker STATIC rdb_checker/checker.cpp rdb_checker/inventory.cpp rdb_checker/search_report.cpp
-                                    rdb_checker/site_report.cpp)
+                                    rdb_checker/site_report.cpp rdb_checker/decryption.cpp)
 target_link_libraries(keel_rdb_checker PUBLIC keel_replication keel_options PRIVATE keel_data_tool_options)
 keel_join_sources(keel_rdb_checker)
 

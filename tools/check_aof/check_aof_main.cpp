@@ -20,6 +20,7 @@
 #include "tools/check_aof/checker.h"
 #include "tools/check_aof/dry_run.h"
 #include "tools/rdb_checker/checker.h"
+#include "tools/rdb_checker/decryption.h"
 
 int main(int count, char** words) {
     keel::repair_inherited_state();
@@ -28,7 +29,8 @@ int main(int count, char** words) {
         std::fputs(keel::check_aof::kUsage, stdout);
         return 1;
     }
-    keel::PosixFileSystem files;
+    keel::encryption::EncryptedFileSystem files{keel::system_files()};
+    if (!keel::check_rdb::use_key_file(files, options->key_file)) return 1;
     const keel::SystemClock clock;
     // Never run: it knows the commands that a start knows.
     keel::RealMachine machine;
@@ -39,11 +41,17 @@ int main(int count, char** words) {
     checker.set_check_rdb(keel::check_rdb::check_beginning);
     checker.set_judge([&applier](std::span<const keel::Bytes> command) { return applier.accepts(command); });
     checker.set_dry_run(keel::check_aof::dry_run);
+    checker.set_before_file([&files](const std::string& path) { keel::check_rdb::use_key_of(files, path); });
     keel::FolderLock lock;
     checker.set_expect_idle([&lock, &options](const std::string& folder) {
         keel::Status taken = lock.take(folder, keel::Patience::none);
         if (!options->fix && !options->to_timestamp) lock.release();
         return taken;
     });
-    return checker.run();
+    const int status = checker.run();
+    if (options->decrypt_to.empty()) return status;
+    const std::string manifest = checker.manifest_path();
+    const bool decrypted = manifest.empty() ? keel::check_rdb::decrypt_file(files, options->path, options->decrypt_to)
+                                            : keel::check_rdb::decrypt_aof(files, manifest, options->decrypt_to);
+    return decrypted ? status : 1;
 }

@@ -65,6 +65,8 @@ std::optional<Options> parse_options(int count, char** words) {
         } else if (word == "--truncate-to-timestamp" && i + 1 < count) {
             options.to_timestamp = parse_integer(words[++i]);
             if (!options.to_timestamp || *options.to_timestamp <= 0) return std::nullopt;
+        } else if ((word == "--key-file" || word == "--decrypt") && i + 1 < count && *words[i + 1] != '\0') {
+            (word == "--key-file" ? options.key_file : options.decrypt_to) = words[++i];
         } else if (word.starts_with("--") || !options.path.empty()) {
             return std::nullopt;
         } else {
@@ -245,6 +247,7 @@ bool Checker::check_file(const std::string& name, const std::string& path, Kind 
     Report& report = reports_.emplace_back();
     report.name = name;
     report.type = type;
+    if (before_file_) before_file_(path);
     auto file = files_.open_read(path);
     if (!file) {
         report.status = "invalid";

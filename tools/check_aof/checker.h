@@ -44,13 +44,15 @@ struct Options {
     bool replay = true;
     std::optional<std::int64_t> to_timestamp;  // seconds
     std::string path;
+    std::string key_file = {};
+    std::string decrypt_to = {};
 };
 
 // From the words behind the program's name; nothing if they make no sense (say kUsage).
 [[nodiscard]] std::optional<Options> parse_options(int count, char** words);
 inline constexpr const char* kUsage =
     "Usage: keel-check-aof [--json] [--no-replay] [--fix|--truncate-to-timestamp $timestamp] "
-    "<file.manifest|file.aof|folder>\n";
+    "[--key-file FILE] [--decrypt TARGET] <file.manifest|file.aof|folder>\n";
 
 class Checker {
   public:
@@ -73,8 +75,13 @@ class Checker {
     using ExpectIdle = std::function<Status(const std::string& folder)>;
     void set_expect_idle(ExpectIdle expect_idle) { expect_idle_ = std::move(expect_idle); }
 
+    // Called with the path of each file before it is checked and repaired.
+    void set_before_file(std::function<void(const std::string&)> hook) { before_file_ = std::move(hook); }
+
     // The exit status: 0 when all is valid (after the fix, if there was one).
     [[nodiscard]] int run();
+    // After run(): the manifest that it has found, or an empty string.
+    [[nodiscard]] std::string manifest_path() const { return is_log_ ? options_.path : std::string{}; }
 
   private:
     using Found = aof::LogReader::Found;
@@ -151,6 +158,7 @@ class Checker {
     std::vector<std::pair<std::size_t, std::string>> verdicts_;
     std::string replay_incomplete_;  // why not all commands were replayed
     ExpectIdle expect_idle_;
+    std::function<void(const std::string&)> before_file_;
     bool is_log_ = false;  // options_.path is a manifest
     aof::Chain chain_;
     bool sealed_anew_ = false;  // the file before: the next one's seals have to follow

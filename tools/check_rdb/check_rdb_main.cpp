@@ -6,6 +6,7 @@
 
 #include "persistence/posix_file_system.h"
 #include "tools/rdb_checker/checker.h"
+#include "tools/rdb_checker/decryption.h"
 
 int main(int count, char** words) {
     const auto options = keel::check_rdb::parse_options(count - 1, words + 1);
@@ -13,8 +14,11 @@ int main(int count, char** words) {
         std::fputs(keel::check_rdb::kUsage, stdout);
         return 1;
     }
-    keel::PosixFileSystem files;
+    keel::encryption::EncryptedFileSystem files{keel::system_files()};
+    if (!keel::check_rdb::use_key_file(files, options->key_file)) return 1;
     const keel::SystemClock clock;
     keel::check_rdb::Checker checker{files, clock, *options, stdout, stderr};
-    return checker.run();
+    const int status = checker.run();
+    if (options->decrypt_to.empty() || options->help) return status;
+    return keel::check_rdb::decrypt_file(files, options->path, options->decrypt_to) ? status : 1;
 }

@@ -89,6 +89,8 @@ std::optional<Options> parse_options(int count, char** words) {
             const auto number = parse_integer(words[++i]);
             if (!number || *number < 0) return std::nullopt;
             options.biggest = static_cast<std::size_t>(*number);
+        } else if ((word == "--key-file" || word == "--decrypt") && i + 1 < count && *words[i + 1] != '\0') {
+            (word == "--key-file" ? options.key_file : options.decrypt_to) = words[++i];
         } else if (word.starts_with("--") || !options.path.empty()) {
             return std::nullopt;
         } else {

@@ -34,18 +34,22 @@ struct Options {
     std::size_t biggest = 10;
     std::string path = {};
     bool search_commands = false;
+    std::string key_file = {};
+    std::string decrypt_to = {};
 };
 
 // From the words behind the program's name; nothing if they make no sense.
 [[nodiscard]] std::optional<Options> parse_options(int count, char** words);
 inline constexpr const char* kUsage =
-    "Usage: keel-check-rdb [--json] [--biggest N] [--search-commands] <file.rdb>\n"
+    "Usage: keel-check-rdb [--json] [--biggest N] [--search-commands] [--key-file FILE] [--decrypt TARGET] <file.rdb>\n"
     "  Checks an RDB file of keel, Redis or Valkey (a snapshot, or the base file of an append-only log), and says "
     "what\n"
     "  is in it. Exit status 0 if it is good.\n"
     "  --json       the findings as one JSON object\n"
     "  --biggest N  names the N keys that take most of the file, 10 unless said otherwise\n"
-    "  --search-commands  prints only the commands that create its search indexes and dictionaries, for redis-cli\n";
+    "  --search-commands  prints only the commands that create its search indexes and dictionaries, for redis-cli\n"
+    "  --key-file FILE    the keys of an encrypted file, as in encryption-key-file\n"
+    "  --decrypt TARGET   also writes an unencrypted copy to the new file TARGET\n";
 
 class Checker {
   public:
