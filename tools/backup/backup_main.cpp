@@ -7,6 +7,7 @@
 #include <cstdio>
 #include <exception>
 
+#include "persistence/scratch_policy.h"
 #include "protocol/base/single_line.h"
 #include "server/process/version.h"
 #include "tools/backup/commands.h"
@@ -45,6 +46,7 @@ Status read_archive(const Options& options) {
 }
 
 Status execute(const Options& options) {
+    ScratchPolicy::set_encrypted(!options.key_file.empty());
     switch (options.action) {
         case Action::help: fmt::print("{}", usage_text()); return {};
         case Action::version: fmt::print("keel-backup {}\n", kKeelVersion); return {};

@@ -90,5 +90,29 @@ TEST_CASE_METHOD(SegmentsModel, "tier segments: the emptiest is compacted first,
     CHECK(segments.allocated() == 0);
 }
 
+TEST_CASE_METHOD(SegmentsModel,
+                 "tier segments: plaintext is rewritten while it is live, and erased once it is unused") {
+    segments.set_limit(8);
+    const cold::Location plain = write(4096).value();
+    segments.set_encrypted(true);
+    CHECK(write(4096).value().segment() != plain.segment());  // invariant 3
+    CHECK(segments.find_live_plaintext(0) == plain);
+    CHECK(segments.find_unused_plaintext(8).empty());
+
+    segments.set_child(1, true);
+    CHECK_FALSE(segments.find_live_plaintext(0));
+    remove(0);
+    segments.sweep(0, false);
+    CHECK(segments.find_unused_plaintext(8).empty());  // invariant 2
+
+    segments.set_child(1, false);
+    segments.sweep(0, false);
+    CHECK_FALSE(segments.find_live_plaintext(0));
+    CHECK(segments.find_unused_plaintext(8) == std::vector{plain.segment()});
+    CHECK(segments.has_plaintext());
+    segments.set_plaintext(plain.segment(), false);
+    CHECK_FALSE(segments.has_plaintext());
+}
+
 }  // namespace
 }  // namespace keel::tier

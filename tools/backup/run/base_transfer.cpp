@@ -83,7 +83,7 @@ Status BaseTransfer::spool(client::Connection& connection, std::size_t size) {
     if (size == 0) return {};
     if (!part_) {
         KEEL_TRY(await_spool_space());
-        KEEL_TRY(part_, TempFile::create(context_.options.spool_directory));
+        KEEL_TRY(part_, TempFile::create_spool(context_.options.spool_directory));
     }
     KEEL_TRY(part_->append(connection.input().substr(0, size)));
     connection.consume(size);

@@ -48,7 +48,7 @@ void LogWriter::begin_log() {
 
 Status LogWriter::spool_buffer() {
     if (!file_) {
-        KEEL_TRY(file_, TempFile::create(config_.spool_directory));
+        KEEL_TRY(file_, TempFile::create_spool(config_.spool_directory));
     }
     KEEL_TRY(file_->append(buffer_));
     buffer_.clear();
