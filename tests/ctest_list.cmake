@@ -310,7 +310,7 @@ list(APPEND e2e_without_tsan test_stalls)
 # Files about how a process starts, or with programs that are not told of certificates: test_tls has its own.
 set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions test_store_connections
-              test_store_columns test_store_shared_rows test_sites_tools
+              test_store_columns test_store_shared_rows test_sites_tools test_encrypted_scratch test_encrypted_tools
               test_namespace_applications test_sites_sessions
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
@@ -339,7 +339,7 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
              test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_otlp_export test_apply_queue test_stranded_clients
              test_tier_faults test_tier_timeout test_tier_loading test_tier_persistence test_tier_capacity test_sites_storage
-             test_sites_commands test_sites_guards test_request_phases
+             test_sites_commands test_sites_guards test_encrypted_scratch test_request_phases
              test_precomputed_commands test_large_writes test_cluster_fanout test_search_cluster_queries test_search_commands)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
@@ -373,7 +373,7 @@ function(add_e2e prefix server label)
     set_tests_properties(${test} PROPERTIES LABELS "${label}" TIMEOUT 1200
       ENVIRONMENT "KEEL_SERVER=${server};KEEL_PEER_SERVER=${KEEL_PEER_SERVER};PYTHONDONTWRITEBYTECODE=1;${ARGN}")
     # ThreadSanitizer ends a forked child that starts a thread, as one does to read from the tier.
-    if(prefix STREQUAL "tsan.e2e" AND name MATCHES "^test_tier")
+    if(prefix STREQUAL "tsan.e2e" AND name MATCHES "^test_(tier|encrypted_scratch)")
       set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT KEEL_TEST_SNAPSHOT_METHOD=forkless)
     endif()
     if(prefix MATCHES "^(asan|tsan|threads)")
