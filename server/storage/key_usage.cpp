@@ -8,6 +8,15 @@ namespace keel {
 
 namespace {
 
+// Whether the name is `stem` or "<stem>.*", and not that of a state file, which has no keys or values and stays plain.
+bool is_data_file_of(Bytes name, Bytes stem) {
+    constexpr Bytes kStateSuffixes[] = {".lock", ".voter", ".primary", ".manifest", ".snapshots"};
+    if (!name.starts_with(stem)) return false;
+    const Bytes suffix = name.substr(stem.size());
+    if (std::ranges::any_of(kStateSuffixes, [suffix](Bytes state) { return suffix.starts_with(state); })) return false;
+    return suffix.empty() || suffix.starts_with('.');
+}
+
 class KeyUsageScan {
   public:
     KeyUsageScan(encryption::EncryptedFileSystem& files, const DataPaths& paths) : files_(files), paths_(paths) {}
@@ -38,12 +47,7 @@ class KeyUsageScan {
     }
 
     [[nodiscard]] bool is_data_file(Bytes name) const {
-        if (name.ends_with(".lock") || name.ends_with(".snapshots") || name.find(".manifest") != Bytes::npos)
-            return false;
-        const auto derives_from = [name](Bytes stem) {
-            return name.starts_with(stem) && (name.size() == stem.size() || name[stem.size()] == '.');
-        };
-        if (derives_from(paths_.snapshot_name) || derives_from(paths_.aof.prefix())) return true;
+        if (is_data_file_of(name, paths_.snapshot_name) || is_data_file_of(name, paths_.aof.prefix())) return true;
         if (name.starts_with(encryption::kTruncationPrefix)) return true;
         const bool has_data_suffix = name.ends_with(".rdb") || name.ends_with(".aof") || name.ends_with(".incr");
         return name.starts_with("temp-") && has_data_suffix;
