@@ -3,7 +3,8 @@
 
 With KEEL_TEST_TLS set, servers listen for TLS only, and Server.client() speaks it. With KEEL_TEST_THREADS=N, N I/O threads
 take every single request. KEEL_TEST_SNAPSHOT_METHOD sets `snapshot-method` for servers whose test does not set it.
-With KEEL_TEST_TIER=disk or compress, every value is cold after every command.
+With KEEL_TEST_TIER=disk or compress, every value is cold after every command. With KEEL_TEST_ENCRYPTION, all servers have
+the same `encryption-key-file`.
 
 The program comes from the environment: KEEL_SERVER, else the newest build/*/keel-server. It may be redis-server 7.0
 as well: most facts here are facts about Redis, and running the suite against it shows that they are
@@ -18,6 +19,7 @@ import atexit
 import contextlib
 import ctypes
 import fcntl
+import functools
 import glob
 import hashlib
 import os
@@ -90,6 +92,9 @@ fork_only = pytest.mark.skipif(SNAPSHOT_METHOD == "forkless", reason="a fact abo
 # A test of crashes or failing disks. It runs once for each `snapshot-method`.
 both_snapshot_methods = pytest.mark.usefixtures("snapshot_method")
 TIER = os.environ.get("KEEL_TEST_TIER")
+ENCRYPTION = "KEEL_TEST_ENCRYPTION" in os.environ
+# A test that reads or edits the contents of data files, or passes them to another program.
+unencrypted_only = pytest.mark.skipif(ENCRYPTION, reason="a fact about unencrypted files")
 needs_redis_7_0 = pytest.mark.skipif(not PEER_IS_7_0, reason="needs Redis 7.0, which has no hash field TTLs")
 
 _tls = {}
@@ -105,6 +110,17 @@ def tls_by_default():
         _tls["authority"].show_to_all()  # some servers run as nobody
         atexit.register(_tls["authority"].remove)
     return _tls["authority"]
+
+
+@functools.cache
+def shared_key_file():
+    fd, path = tempfile.mkstemp(prefix="keel-e2e-", suffix=".key")
+    atexit.register(os.remove, path)
+    with open(fd, "w") as f:
+        f.write(os.urandom(32).hex())
+    if os.getuid() == 0:
+        os.chown(path, NOBODY, NOBODY)  # some servers run as nobody
+    return path
 
 
 def tls_client(authority, certificate=None):
@@ -203,6 +219,8 @@ class Server:
             directives["snapshot-method"] = SNAPSHOT_METHOD
         if TIER and base and self.binary == BINARY:
             directives.update({"tier-mode": TIER, "tier-always": "yes", "tier-max-size": "1gb", "tier-dir": self.file("tier")})
+        if ENCRYPTION and base and self.binary == BINARY:
+            directives["encryption-key-file"] = shared_key_file()
         directives.update(config or {})
         self.tls = None
         if tls_by_default() and directives.get("port") and "tls-port" not in directives:

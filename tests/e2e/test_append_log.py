@@ -18,7 +18,7 @@ import pytest
 import data
 import keel
 from aof import FOLDER, again, crash, digest, files, incremental, log_of, persistence, rewritten
-from keel import PATIENCE, both_snapshot_methods, config_get, fork_only, keel_only, plain_only, wait_for
+from keel import PATIENCE, both_snapshot_methods, config_get, fork_only, keel_only, plain_only, unencrypted_only, wait_for
 from resp import Closed, Error, encode
 from tracing import needs_strace, wait_until_traced
 
@@ -68,6 +68,7 @@ def test_everything_is_there_after_a_crash_of_the_process(start, fsync):
     assert files(server) == ["appendonly.aof.1.base.rdb", "appendonly.aof.1.incr.aof", "appendonly.aof.manifest"]
 
 
+@unencrypted_only
 def test_keys_that_go_by_themselves(start):
     server = log_of(start)
     with server.client() as c:
@@ -180,6 +181,7 @@ def test_evicted_keys_stay_gone(start):
     comes_back_the_same(server)
 
 
+@unencrypted_only
 def test_what_ran_as_one_is_one_in_the_log(start):
     server = log_of(start)
     with server.client() as c:
@@ -196,6 +198,7 @@ def test_what_ran_as_one_is_one_in_the_log(start):
         assert c("GET", "single") == b"one"
 
 
+@unencrypted_only
 def test_scripts_that_would_wait_are_logged_as_what_they_took(start):
     server = log_of(start)
     with server.client() as c:
@@ -307,7 +310,7 @@ def test_memory_log_rewrite_and_snapshot_agree(start, seed):
         assert c("DEBUG", "DIGEST") == memory
     server.kill(signal.SIGKILL)
     server.wait_exit()
-    if keel.PEER:
+    if keel.PEER and not keel.ENCRYPTION:
         loaded = moved(server, log_of(start, {"proto-max-bulk-len": "1mb"}, binary=keel.PEER))
         if not keel.PEER_IS_7_0:  # its digests differ, so keel computes the digest of what the peer loaded
             with loaded.client() as c:
@@ -334,6 +337,7 @@ def test_memory_log_rewrite_and_snapshot_agree(start, seed):
 
 @needs_peer
 @pytest.mark.parametrize("preamble", ["yes", "no"])
+@unencrypted_only
 def test_a_log_of_keel_starts_redis(start, preamble):
     ours = log_of(start, {"aof-use-rdb-preamble": preamble, "aof-timestamp-enabled": "yes"})
     theirs = log_of(start, {"sanitize-dump-payload": "yes"}, binary=keel.PEER)
@@ -359,6 +363,7 @@ def test_a_log_of_keel_starts_redis(start, preamble):
 
 @needs_peer
 @pytest.mark.parametrize("preamble", ["yes", "no"])
+@unencrypted_only
 def test_a_log_of_redis_starts_keel(start, preamble):
     theirs = log_of(start, {"aof-use-rdb-preamble": preamble}, binary=keel.PEER)
     with theirs.client() as c:
@@ -547,6 +552,7 @@ def test_a_transaction_that_is_given_up_is_not_answered(start, fsync):
         assert c("MGET", "a", "b") == [b"0", b"0"]
 
 
+@unencrypted_only
 def test_the_old_single_file(start):
     server = log_of(start)
     with server.client() as c:
@@ -587,6 +593,7 @@ def filled(start, config=None):
     return server
 
 
+@unencrypted_only
 def test_a_cut_end_is_loaded_and_said(start):
     server = filled(start)
     path = incremental(server)
@@ -609,6 +616,7 @@ def test_a_cut_end_is_loaded_and_said(start):
     assert "Unexpected end of file" in server.log()
 
 
+@unencrypted_only
 def test_damage_in_the_middle_is_refused(start):
     server = filled(start)
     path = incremental(server)
@@ -635,6 +643,7 @@ def checked(path):
     return done.returncode, done.stdout
 
 
+@unencrypted_only
 def test_the_checker_says_what_a_start_does(start):
     server = filled(start, {"databases": "100"})
     path = incremental(server)
@@ -662,6 +671,7 @@ def test_the_checker_says_what_a_start_does(start):
             assert re.sub(r" \(100 are configured\)", "", server.log()).count(refusal) >= 1, (refusal, server.log())
 
 
+@unencrypted_only
 def test_unknown_commands_and_databases_are_refused(start):
     for line, word in ((b"*2\r\n$6\r\nNOSUCH\r\n$1\r\na\r\n", "Unknown command 'NOSUCH'"),
                        (b"*2\r\n$6\r\nSELECT\r\n$2\r\n99\r\n", "Can't SELECT"),
@@ -714,6 +724,7 @@ def test_growth_starts_a_rewrite(start):
 
 
 @needs_peer
+@unencrypted_only
 def test_newer_commands_leave_a_log_that_older_servers_understand(start):
     ours, theirs = log_of(start), log_of(start, binary=keel.PEER)
     with ours.client() as c:
@@ -1069,6 +1080,7 @@ def test_kill_at_any_moment_of_a_snapshot(start, snapshot_method, command, pream
 
 
 @plain_only  # a trace of system calls shows no reply of TLS
+@unencrypted_only
 def test_always_answers_only_what_is_synced(start):
     """Under strace it shows: no reply to a write leaves between the write to the log and its fdatasync."""
     strace = needs_strace()

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from group import digest, linked, replica_of, replication, restarted, together
-from keel import info_of, keel_only, plain_only, stopped, wait_for
+from keel import info_of, keel_only, plain_only, stopped, unencrypted_only, wait_for
 from levels import stalled_fsync, voter_group
 from slicing import (FORKLESS, HOLD_US, KINDS, WRITES, fill, finish_snapshot, load_into, on_key, set_delay, stat,
                      wait_for_blocked)
@@ -72,6 +72,7 @@ def test_a_script_may_write_a_large_value_that_it_does_not_declare(start, kind):
         assert saved_digest(start, server) == before
 
 
+@unencrypted_only
 def test_expired_keys_and_fields_are_saved_as_they_were(start):
     with populated(start, {"slice-delay": HOLD_US, "rdbcompression": "no"}) as (server, c):
         fill(c, "large", "hash")

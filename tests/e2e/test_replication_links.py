@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from group import linked, primary, replica_of, replication, together
-from keel import keel_only, wait_for
+from keel import ENCRYPTION, keel_only, wait_for
 from resp import Error
 
 pytestmark = keel_only
@@ -86,7 +86,7 @@ def frame(kind, content):
 
 def snapshot_of(start):
     """A real snapshot with one key, from a server that ends at once."""
-    server = start({"save": '""'})
+    server = start({"encryption-key-file": '""'} if ENCRYPTION else {})
     with server.client() as c:
         c("SET", "sent", "1"), c("SAVE")
     server.kill()

@@ -9,7 +9,7 @@ import pytest
 
 import keel
 from aof import FOLDER, MANIFEST, again, digest, files, incremental, log_of, rewritten
-from keel import PATIENCE, keel_only
+from keel import PATIENCE, keel_only, unencrypted_only
 
 pytestmark = keel_only
 CHECK_AOF = os.path.join(os.path.dirname(keel.BINARY), "tools", "keel-check-aof")
@@ -58,6 +58,7 @@ def flushed(start):
     return server
 
 
+@unencrypted_only
 def test_a_flushall_that_was_taken_out_of_the_log(start):
     server = flushed(start)
     path = incremental(server)
@@ -82,6 +83,7 @@ def test_a_flushall_that_was_taken_out_of_the_log(start):
     assert "the checksum does not match" in refused(server)
 
 
+@unencrypted_only
 def test_the_files_behind_an_edited_one_go_on(start):
     """An edit in a file that others follow: their checksums continue the edited one's."""
     server = log_of(start, {"aof-disable-auto-gc": "yes", "rdb-key-save-delay": "100000"})
@@ -105,6 +107,7 @@ def test_the_files_behind_an_edited_one_go_on(start):
     assert fixed(server)[0] == 0
 
 
+@unencrypted_only
 def test_what_is_cut_off_is_kept(start):
     server = flushed(start)
     path = incremental(server)
@@ -124,6 +127,7 @@ def test_what_is_cut_off_is_kept(start):
 
 @pytest.mark.parametrize("torn", [b"", b"*3\r\n$3\r\nSET\r\n$4\r\nlast\r\n$100\r\nhalf of it", b"#KEEL:1c"],
                          ids=["behind a command", "behind half a command", "behind half a line"])
+@unencrypted_only
 def test_zeros_at_the_end_are_a_cut_end(start, torn):
     """What a file system leaves after a loss of power: the size got to the disk, the bytes did not."""
     server = log_of(start, {"aof-load-truncated": "no"})
@@ -142,6 +146,7 @@ def test_zeros_at_the_end_are_a_cut_end(start, torn):
     assert not [name for name in files(server) if name.endswith(".cut")]
 
 
+@unencrypted_only
 def test_zeros_in_the_middle_are_damage(start):
     server = log_of(start)
     with server.client() as c:
@@ -155,6 +160,7 @@ def test_zeros_in_the_middle_are_damage(start):
     assert open(path, "rb").read() == held
 
 
+@unencrypted_only
 def test_commands_that_the_start_cuts_off_are_kept(start):
     """A length that leads over everything behind it looks like a cut end where nothing is sealed: in a log of Redis."""
     server = log_of(start)
@@ -209,6 +215,7 @@ def test_nothing_is_fixed_while_a_server_writes(start):
         assert c("DBSIZE") == 2
 
 
+@unencrypted_only
 def test_line_ends_of_an_editor(start):
     """Nothing in it can be read as a command: a start that took it for a torn end would begin empty."""
     server = log_of(start)
@@ -230,6 +237,7 @@ def test_line_ends_of_an_editor(start):
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can give files away")
+@unencrypted_only
 def test_a_fixed_file_keeps_its_owner(start):
     server = log_of(start, nobody=True)
     with server.client() as c:
@@ -265,6 +273,7 @@ def test_a_base_of_zeros_is_refused(start, preamble, zeros):
     assert os.path.getsize(base) == size
 
 
+@unencrypted_only
 def test_a_cut_aof_does_not_outrank_the_snapshot(start):
     """What was cut off may be in the snapshot alone."""
     server = log_of(start)

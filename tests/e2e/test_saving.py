@@ -9,7 +9,7 @@ import time
 import pytest
 
 import data
-from keel import SNAPSHOT_METHOD, both_snapshot_methods, fork_only, keel_only, wait_for
+from keel import SNAPSHOT_METHOD, both_snapshot_methods, fork_only, keel_only, unencrypted_only, wait_for
 from resp import Closed, Error, encode
 from surroundings import SmallDisk
 
@@ -326,6 +326,7 @@ def test_sigterm_ends_a_child_with_its_file(start):
 
 
 @keel_only
+@unencrypted_only
 def test_a_damaged_file_ends_the_start_and_stays(start):
     server = start()
     with server.client() as c:

@@ -1,0 +1,317 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""encryption-key-file: what reaches the disk, missing keys, and enabling, rotating and disabling it online."""
+import functools
+import os
+import pathlib
+import shutil
+import subprocess
+
+import pytest
+
+import clusters
+import data
+import keel
+from aof import FOLDER, crash, digest, incremental, persistence, rewritten
+from encryption import (A, B, C, PLANTED, header_key_ids, key_file, key_id, leaks, plant, refusal, restart_with, set_key_file,
+                        settings, wait_for_status)
+from group import call, linked, replica_of, replication, syncs, together
+from keel import both_snapshot_methods, config_get, keel_only, plain_only, wait_for
+from resp import Error, encode
+
+pytestmark = keel_only
+NO_AOF = {"appendonly": "no"}
+STALL_US = 60_000_000
+
+
+@pytest.fixture
+def keys(tmp_path):
+    return functools.partial(key_file, tmp_path)
+
+
+@pytest.fixture
+def saved(start):
+    """Starts a server that has planted data in its snapshot, and in its AOF if it has one."""
+    def start_saved(path, config=None):
+        server = start(settings(path, config))
+        plant(server)
+        assert call(server, "SAVE") == "OK"
+        return server
+    return start_saved
+
+
+# ---- Files
+
+@pytest.mark.parametrize("ring, preamble", [([A], "yes"), ([A], "no"), ([], "yes")], ids=["rdb base", "command base", "control"])
+@both_snapshot_methods
+def test_no_file_has_a_planted_key_or_value(start, keys, ring, preamble):
+    server = start(settings(keys(*ring), {"aof-use-rdb-preamble": preamble, "aof-disable-auto-gc": "yes"}))
+    plant(server)
+    with server.client() as c:
+        data.fill(c)
+        c("BGREWRITEAOF")
+        rewritten(server)
+        c("BGSAVE")
+        wait_for(lambda: "dump.rdb" in server.files() and persistence(server)["rdb_bgsave_in_progress"] == "0")
+        plant(server, "later")
+        assert c("WAITAOF", 1, 0, 0) == [1, 0]
+        unencrypted = {"dump.rdb", "appendonly.aof.1.incr.aof", "appendonly.aof.2.base.rdb", "appendonly.aof.2.incr.aof"}
+        assert leaks(server) == (set() if ring else unencrypted)
+        before = digest(server)
+        for command in ("RELOAD", "LOADAOF"):
+            assert c("DEBUG", command) == "OK" and digest(server) == before
+        assert A not in server.log() + str(c("INFO", "everything")) + str(c("CONFIG", "GET", "*"))
+    assert digest(crash(server)) == before
+    info = wait_for_status(server, "on" if ring else "off", *ring)
+    assert info["aof_rewrites"] == info["rdb_saves"] == "0"
+    assert ("bio_key_usage" in server.thread_names()) == bool(ring)
+
+
+def test_default_settings(start, keys):
+    port = keel.free_port()
+    server = start({"port": port, "bind": "127.0.0.1", "encryption-key-file": keys(A)}, base=False)
+    plant(server)
+    assert set_key_file(server, "").endswith("can't set protected config")
+    assert call(server.restart(), "DBSIZE") == 5 and header_key_ids(server) == {key_id(A)}
+
+
+def test_the_status_covers_the_tier(start, keys):
+    server = start(settings("", {**NO_AOF, "tier-mode": "disk", "tier-always": "yes", "tier-max-size": "64mb"}))
+    plant(server)
+    wait_for(lambda: leaks(server) == {"values.log"})
+    with server.client() as c:
+        _, info = c.pipeline([["MULTI"], ["CONFIG", "SET", "encryption-key-file", keys(A)], ["INFO", "persistence"], ["EXEC"]])[-1]
+    assert b"encryption_status:converting" in info and b"encryption_plain_files:1" in info
+    wait_for_status(server, "on", A)
+    assert not leaks(server)
+
+
+# ---- Missing keys
+
+@pytest.mark.parametrize("config, name", [({}, FOLDER + "/appendonly.aof.1.base.rdb"), (NO_AOF, "dump.rdb")], ids=["aof", "rdb"])
+def test_a_missing_or_wrong_key_stops_startup(saved, keys, config, name):
+    server = saved(keys(A), config)
+    before = digest(server)
+    shutil.copy(server.file("dump.rdb"), server.file("temp-4194303.rdb"))
+    for path in ("", keys(B), keys(B, C)):
+        expected = "%s is encrypted with the key %s, which is missing" % (server.file(name), key_id(A))
+        assert expected in refusal(server, path)
+        checked = subprocess.run([keel.BINARY, "--check-config", server.config_file, *server.args],
+                                 capture_output=True, text=True, timeout=60)
+        assert checked.returncode == 1 and expected in checked.stderr
+    assert digest(restart_with(server, keys(A))) == before
+
+
+def test_an_older_aof_is_not_loaded_in_place_of_a_snapshot_without_its_key(saved, keys):
+    server = saved("")
+    assert call(server, "CONFIG", "SET", "appendonly", "no") == "OK"
+    plant(server, "only in the snapshot")
+    assert set_key_file(server, keys(A)) == "OK"
+    wait_for_status(server, "stale-files", A)
+    assert server.file("dump.rdb") in refusal(server, "")
+    assert call(restart_with(server, keys(A)), "DBSIZE") == 10
+    wait_for_status(server, "on", A)
+
+
+def test_invalid_key_files(saved, keys, tmp_path):
+    server = saved(keys(A))
+    os.mkfifo(tmp_path / "pipe")
+    paths = [str(tmp_path), str(tmp_path / "pipe"), str(tmp_path / "absent"), keys("# none", name="empty"), keys(A, B[:-1], name="short")]
+    for path in paths:
+        reply = set_key_file(server, path)
+        assert "Can't load encryption-key-file" in reply and path in reply and B[:8] not in reply
+    assert wait_for_status(server, "on", A)["aof_rewrites"] == "0"
+    for path in paths:
+        assert path in refusal(server, path)
+
+
+def test_a_key_file_from_windows(saved, keys):
+    server = saved(keys(A))
+    assert set_key_file(server, keys("\ufeff# keys\r", "\r", " %s # current\r" % A.upper(), name="edited")) == "OK"
+    assert wait_for_status(server, "on", A)["aof_rewrites"] == "0"
+
+
+# ---- Changes
+
+@pytest.mark.parametrize("config", [{}, NO_AOF], ids=["aof", "rdb"])
+@both_snapshot_methods
+def test_enabling_rotating_and_disabling_online(saved, keys, config):
+    server = saved("", config)
+    before = digest(server)
+    for ring in ([A], [B, A], []):
+        assert set_key_file(server, keys(*ring, name="edited in place")) == "OK"
+        current = ring[:1]
+        info = wait_for_status(server, "on" if ring else "off", *current)
+        assert info["encryption_stale_files"] == "0" and info["encryption_key_id"] == "".join(map(key_id, current))
+        assert header_key_ids(server) == set(map(key_id, current))
+        wait_for(lambda: bool(leaks(server)) != bool(ring))
+        assert set_key_file(server, keys(*current, name="edited in place")) == "OK"
+        assert call(server, "CONFIG", "REWRITE") == "OK"
+        assert digest(crash(server)) == before
+
+
+def test_startup_converts_files(saved, keys):
+    server = saved("")
+    before = digest(server)
+    for ring in ([A], [B, A]):
+        wait_for_status(restart_with(server, keys(*ring)), "on", ring[0])
+        assert header_key_ids(server) == {key_id(ring[0])} and not leaks(server)
+    assert digest(restart_with(server, keys(B))) == before
+
+
+def test_startup_keeps_an_aof_with_failed_commands(saved, keys):
+    server = saved("")
+    server.kill(), server.wait_exit()
+    with open(incremental(server), "ab") as f:
+        f.write(encode("INCR", "{%s}" % PLANTED))
+    info = wait_for_status(restart_with(server, keys(A)), "stale-files", A)
+    assert (info["aof_load_commands_failed"], info["aof_rewrites"], info["encryption_plain_files"]) == ("1", "0", "3")
+    assert set_key_file(server, keys(A)) == "OK"
+    wait_for_status(server, "on", A)
+
+
+def test_a_refused_config_set_changes_nothing(saved, keys):
+    server = saved(keys(A))
+    with server.client() as c:
+        assert "is encrypted with the key %s, which is missing" % key_id(A) in set_key_file(server, keys(B))
+        assert "tier-mode" in c("CONFIG", "SET", "encryption-key-file", keys(B, A), "tier-mode", "disk")
+        assert "in a separate command" in c("CONFIG", "SET", "appendonly", "yes", "encryption-key-file", keys(B, A))
+        assert c("CONFIG", "SET", "hz", 20) == c("SAVE") == "OK"
+        assert config_get(c, "encryption-key-file") == keys(A)
+    assert header_key_ids(server) == {key_id(A)}
+
+
+def test_the_key_of_a_running_save_stays_needed(start, keys):
+    server = start(settings(keys(A), {**NO_AOF, "rdb-key-save-delay": STALL_US, "snapshot-method": "fork"}))
+    plant(server)
+    call(server, "BGSAVE")
+    call(server, "CONFIG", "SET", "rdb-key-save-delay", 0)
+    assert "A running save" in set_key_file(server, keys(B))
+    assert set_key_file(server, keys(B, A)) == "OK"
+    wait_for_status(server, "converting", B, A)
+    assert "A running save" in set_key_file(server, keys(B))
+    assert not isinstance(call(server, "BGSAVE", "CANCEL"), Error)
+    wait_for_status(server, "on", B)
+    assert set_key_file(server, keys(B)) == "OK"
+
+
+@both_snapshot_methods
+def test_a_change_during_a_conversion(saved, keys):
+    server = saved(keys(A), {"rdb-key-save-delay": 30_000})
+    assert set_key_file(server, keys(B, A)) == "OK"
+    server.wait_log("rewriting started")
+    plant(server, "later")
+    assert set_key_file(server, keys(C, B, A)) == "OK"
+    wait_for_status(server, "on", C)
+    assert call(restart_with(server, keys(C)), "DBSIZE") == 10
+
+
+def test_files_that_are_not_converted_are_reported(saved, keys):
+    server = saved(keys(A), {"save": '""'})
+    assert call(server, "CONFIG", "SET", "appendonly", "no") == "OK"
+    kept = [server.file(name) for name in ("dump.rdb.unread", "temp-7.rdb", FOLDER + "/appendonly.aof.1.incr.aof.cut")]
+    for path in kept:
+        pathlib.Path(path).write_text(PLANTED)
+    assert set_key_file(server, keys(B, A)) == "OK"
+    info = wait_for_status(server, "stale-files", B, A)
+    assert (info["encryption_stale_files"], info["encryption_plain_files"], info["rdb_saves"]) == ("6", "3", "1")
+    assert all(path + " is not encrypted" in server.log() for path in kept)
+    assert server.file("dump.rdb") in set_key_file(server, keys(B))
+    assert call(server, "SAVE") == set_key_file(server, keys(B)) == "OK"
+    assert "base.rdb is encrypted with the key %s, which this server does not have" % key_id(A) in server.log()
+    wait_for_status(restart_with(server, keys(B), "--appendonly", "no"), "stale-files", B, A)
+    shutil.rmtree(server.file(FOLDER))
+    for path in kept:
+        pathlib.Path(path).unlink(missing_ok=True)
+    wait_for_status(server, "on", B)
+
+
+def test_a_snapshot_that_is_copied_in_is_not_replaced(start, saved, keys):
+    backup, server = saved("", NO_AOF), start(settings(keys(A), NO_AOF))
+    shutil.copy(backup.file("dump.rdb"), server.dir)
+    assert wait_for_status(server, "stale-files", A)["rdb_saves"] == "0"
+    assert digest(crash(server)) == digest(backup)
+    wait_for_status(server, "on", A)
+
+
+def test_a_relative_path_and_the_aof_survive_a_change_of_dir(saved, tmp_path):
+    server = saved("")
+    path = key_file(pathlib.Path(server.dir), A, name="relative.key")
+    os.chmod(path, 0o644)
+    assert set_key_file(server, "relative.key") == "OK"
+    assert "is readable by all users" in server.log() and "is in `dir`" in server.log()
+    wait_for_status(server, "on", A)
+    with server.client() as c:
+        assert c("CONFIG", "SET", "dir", str(tmp_path)) == "OK"
+        assert config_get(c, "encryption-key-file") == path
+    assert server.file(FOLDER) in set_key_file(server, key_file(tmp_path, B))
+
+
+# ---- Replication
+
+@pytest.mark.parametrize("config", [{}, NO_AOF], ids=["aof", "rdb"])
+def test_a_replica_uses_its_own_key(start, saved, keys, config):
+    primary, replica = saved(keys(A)), saved(keys(B), config)
+    call(replica, "REPLICAOF", "127.0.0.1", primary.port)
+    linked(replica)
+    plant(primary, "later")
+    together(primary, replica)
+    assert not leaks(replica) and not leaks(primary) and header_key_ids(replica) == {key_id(B)}
+    assert set_key_file(replica, keys(C, B)) == "OK"
+    wait_for_status(replica, "on", C)
+    linked(restart_with(replica, keys(C), "--replicaof", "127.0.0.1", str(primary.port)))
+    together(primary, replica)
+    assert tuple(syncs(primary)) == (1, 1)
+
+
+def test_a_rotation_during_a_full_sync(start, keys):
+    replica = start(settings(keys(A), NO_AOF))
+    primary = start(settings("", {**NO_AOF, "save": '""', "snapshot-method": "fork", "rdb-key-save-delay": 100_000}))
+    with primary.client() as c:
+        c.pipeline([["SET", number, PLANTED * 50_000] for number in range(16)])
+    call(replica, "REPLICAOF", "127.0.0.1", primary.port)
+    wait_for(lambda: header_key_ids(replica), what="the first bytes of the received snapshot")
+    assert not leaks(replica)
+    wait_for(lambda: "LOADING" not in set_key_file(replica, keys(B)))
+    assert persistence(replica)["encryption_key_id"] == key_id(A)
+    wait_for(lambda: set_key_file(replica, keys(B, A)) == "OK")
+    wait_for_status(replica, "on", B)
+    assert digest(restart_with(replica, keys(B))) == digest(primary)
+
+
+@pytest.mark.skipif(not keel.PEER, reason="no redis-server")
+@plain_only
+def test_replication_through_redis(start, saved, keys):
+    primary = saved(keys(A))
+    redis = replica_of(start, primary, binary=keel.PEER)
+    linked(redis)
+    replica = replica_of(start, redis, settings(keys(B)))
+    linked(replica)
+    assert digest(replica) == digest(primary) and not leaks(replica)
+
+
+def test_voters_restart_after_a_rotation(start, keys):
+    config = settings(keys(A), {"consistency-voters": 3})
+    primary = start(config)
+    voters = [primary] + [replica_of(start, primary, config) for _ in range(2)]
+    wait_for(lambda: replication(primary)["consistency_state"] == "ready")
+    plant(primary)
+    together(*voters)
+    assert [set_key_file(voter, keys(B, A)) for voter in voters] == ["OK"] * 3
+    for voter in voters:
+        wait_for_status(voter, "on", B)
+        assert header_key_ids(voter) == {key_id(B)} and not leaks(voter)
+    linked(restart_with(voters[1], keys(B)))
+    wait_for(lambda: replication(voters[1])["consistency_state"] == "ready")
+    together(*voters)
+
+
+@plain_only
+def test_a_cluster_node_restarts_after_a_rotation(start, keys):
+    nodes = [clusters.start_node(start, config=settings(keys(key))) for key in (A, B)]
+    clusters.form(nodes)
+    written = clusters.fill(nodes, 100, PLANTED)
+    assert set_key_file(nodes[0], keys(C, A)) == "OK"
+    wait_for_status(nodes[0], "on", C)
+    restart_with(nodes[0], keys(C))
+    clusters.agreed(nodes)
+    assert not clusters.missing(nodes, written) and not any(map(leaks, nodes))
