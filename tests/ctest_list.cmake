@@ -339,13 +339,16 @@ set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking tes
              test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
              test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_otlp_export test_apply_queue test_stranded_clients
              test_tier_faults test_tier_timeout test_tier_loading test_tier_persistence test_tier_capacity test_sites_storage
-             test_sites_commands test_sites_guards test_encrypted_scratch test_request_phases
+             test_encryption test_encryption_faults test_sites_commands test_sites_guards test_encrypted_scratch test_request_phases
              test_precomputed_commands test_large_writes test_cluster_fanout test_search_cluster_queries test_search_commands)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
                  test_replication_peers test_rescued_aof test_saving test_shared_folder test_shutdown test_shutdown_wait
                  test_snapshot_files test_voters test_wait)
+# Files about crashes, failing disks and startup, which the long form repeats with encryption at rest.
+set(e2e_encrypted test_append_log test_forkless test_hung_aof test_replication_data test_rescued_aof test_saving
+                  test_shared_folder test_shutdown test_startup)
 # Files that need gigabytes of memory and disk, or many servers, and run only in the long form.
 set(e2e_long test_cluster_large test_cluster_tool_long test_snapshot_memory test_backup_memory_long)
 # Files that need a browser, and run only in the second stage.
@@ -359,6 +362,7 @@ function(add_e2e prefix server label)
        OR (name IN_LIST e2e_long AND NOT (long AND prefix STREQUAL "e2e"))
        OR (name IN_LIST e2e_extended AND NOT (extended AND prefix STREQUAL "e2e"))
        OR (prefix STREQUAL "forkless.e2e" AND NOT name IN_LIST e2e_forkless)
+       OR (prefix STREQUAL "encrypted.e2e" AND NOT name IN_LIST e2e_encrypted)
        OR (prefix STREQUAL "newest.e2e" AND NOT name IN_LIST e2e_newest))
       continue()
     endif()
@@ -391,6 +395,7 @@ endif()
 if(long)
   add_e2e(threads.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_THREADS=4")
   add_e2e(forkless.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_SNAPSHOT_METHOD=forkless")
+  add_e2e(encrypted.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_ENCRYPTION=1")
 endif()
 if(KEEL_ASAN_DIR)
   add_e2e(asan.e2e ${KEEL_ASAN_DIR}/keel-server "e2e;asan")
@@ -409,6 +414,10 @@ if(long)
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(crashes PROPERTIES LABELS e2e TIMEOUT 3600
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_CRASHES=300;PYTHONDONTWRITEBYTECODE=1")
+  add_entry(crashes.encryption ${pytest} test_encryption_faults.py -k kill_at_any_moment
+           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  set_tests_properties(crashes.encryption PROPERTIES LABELS e2e TIMEOUT 3600
+    ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_CRASHES=90;PYTHONDONTWRITEBYTECODE=1")
 endif()
 # The same with every value cold after every command.
 set(tier_crashes 3)
