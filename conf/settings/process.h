@@ -23,7 +23,7 @@ struct Process {
     bool daemonize = false;
     enum class Supervised : std::uint8_t { no, upstart, systemd, automatic } supervised = Supervised::no;
     std::string pid_file;
-    std::string directory;  // absolute: the working directory of the process
+    std::string directory;            // absolute: the working directory of the process
     std::string encryption_key_file;  // empty: new data files are not encrypted
     std::int32_t databases = 16;
     std::int32_t hz = 10;  // periodic work, times a second
