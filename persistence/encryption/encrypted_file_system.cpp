@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "persistence/encryption/read_ahead_file.h"
 #include "persistence/encryption/record_reader.h"
 #include "persistence/encryption/record_writer.h"
 
@@ -282,7 +283,7 @@ Result<std::unique_ptr<ReadFile>> EncryptedFileSystem::open_read(const std::stri
     }
     KEEL_TRY(const Key master, master_key_of(found, keys()));
     KEEL_TRY(auto reader, RecordReader::open(std::move(found.file), found.header, master));
-    return std::unique_ptr<ReadFile>{std::move(reader)};
+    return std::unique_ptr<ReadFile>{std::make_unique<ReadAheadFile>(std::move(reader))};
 }
 
 Result<std::uint64_t> EncryptedFileSystem::size(const std::string& path) {

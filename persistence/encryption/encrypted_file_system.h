@@ -11,7 +11,8 @@
 //   4. An append to an encrypted file is atomic. What a crash leaves of it is not in size(), but in torn_bytes().
 //   5. Truncating to the end of an append needs no free space. Truncating elsewhere replaces the file by a copy, in
 //      one step; no other handle or thread may be using the file then.
-//   6. No call takes a lock, so a forked child can use this object, with the keys at the time of the fork.
+//   6. No call takes a lock, so a forked child can use this object, with the keys at the time of the fork. Only
+//      a long read does, for its thread (read_ahead_file.h).
 //
 // Not here: the bytes on disk (file_format.h).
 #pragma once

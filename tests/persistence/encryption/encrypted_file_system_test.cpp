@@ -8,6 +8,7 @@
 #include <set>
 
 #include "persistence/encryption/file_format.h"
+#include "persistence/encryption/read_ahead_file.h"
 #include "persistence/kept_files.h"
 #include "persistence/posix_file_system.h"
 #include "persistence/rdb/snapshot_file.h"
@@ -297,6 +298,29 @@ TEST_CASE_METHOD(EncryptedFiles, "encrypted file: a block takes one system call,
     CHECK(to_open < 16);
     CHECK(decrypt_file(files, "f", 0, block.size()).status);
     CHECK(disk.calls(DiskCall::read) <= 2 * to_open + kBlocks + 1);
+}
+
+TEST_CASE_METHOD(EncryptedFiles, "encrypted files: reading ahead changes neither bytes, seeks nor errors") {
+    const std::string plaintext = random_bytes(2 * ReadAheadFile::kStartBytes);
+    std::string stored = write({plaintext});
+    CHECK(contains(plaintext));
+    {
+        const auto file = files.open_read("f");
+        REQUIRE(file);
+        std::string piece(ReadAheadFile::kStartBytes, '\0');
+        REQUIRE((*file)->read(piece).value_or(0) == piece.size());
+        piece.resize(100);
+        REQUIRE((*file)->read(piece).value_or(0) == piece.size());
+        REQUIRE((*file)->seek(7));
+        REQUIRE((*file)->read(piece).value_or(0) == piece.size());
+        CHECK(piece == plaintext.substr(7, piece.size()));
+    }
+    constexpr std::size_t kIntactRecords = 101;
+    stored[kFileHeaderBytes + kIntactRecords * (kMaxPlaintextBytes + kRecordOverheadBytes) + 1000] ^= 1;
+    const Decrypted read = read_stored(stored);
+    CHECK(read.is_corrupt());
+    CHECK(read.bytes.size() == kIntactRecords * kMaxPlaintextBytes);
+    CHECK(plaintext.starts_with(read.bytes));
 }
 
 // An independent program wrote the sample, following file-formats.md.
