@@ -7,10 +7,12 @@ Each round runs every workload without and with `encryption-key-file`, in altern
 time, of all threads, so a slow disk does not hide the cost. They are medians, and the change is the median of the rounds' ratios.
 
 Writes come from 50 connections, with `appendfsync everysec` and no rewrites. A load is a restart, with the files in the page
-cache. Saved values are random, so that compression does not reduce the bytes to encrypt.
+cache. It has two cores, since a thread decrypts, and its elapsed time is the one in the server's log.
+Saved values are random, so that compression does not reduce the bytes to encrypt.
 """
 import argparse
 import random
+import re
 import secrets
 import statistics
 from contextlib import ExitStack
@@ -20,6 +22,7 @@ from typing import Callable, Sequence
 from .checks import require
 from .closed_loop import build_generator, run_load
 from .launcher import temporary_directory
+from .machine import LOAD_CORE, SERVER_CORE
 from .options import KEEL_SERVER, positive
 from .pinned_server import PinnedServer, check_aof
 from .resp import call, encode, expect
@@ -27,6 +30,7 @@ from .results import Metrics, print_markdown_table
 
 Workload = Callable[[Sequence[object]], Metrics]  # from settings to CPU seconds by row
 BATCH = 1000
+LOG_RESOLUTION_S = 0.001
 
 
 def cpu_seconds_of(server: PinnedServer, action: Callable[[], object]) -> float:
@@ -35,14 +39,15 @@ def cpu_seconds_of(server: PinnedServer, action: Callable[[], object]) -> float:
     return server.cpu_seconds() - before
 
 
-def load_seconds(server: PinnedServer) -> float:
+def measure_load(server: PinnedServer, label: str) -> Metrics:
     keys = call(server.port, "DBSIZE")
     server.stop()
-    server.respawn()
+    server.respawn(prefix=["taskset", "-c", f"{SERVER_CORE},{LOAD_CORE}"])
     server.wait_until_ready()
     seconds = server.cpu_seconds()
     expect(keys, server.port, "DBSIZE")
-    return seconds
+    elapsed = re.findall(r"DB loaded from .*: ([\d.]+) seconds", server.log_tail())[-1]
+    return {label: seconds, label + ", elapsed": max(float(elapsed), LOG_RESOLUTION_S)}
 
 
 def measure_aof(binary: str, generator: str, writes: int, size: int, pipeline: int, settings: Sequence[object]) -> Metrics:
@@ -51,9 +56,9 @@ def measure_aof(binary: str, generator: str, writes: int, size: int, pipeline: i
         load = [generator, "--port", server.port, "--request", "set", "--count", writes, "--size", size, "--pipeline", pipeline]
         seconds = cpu_seconds_of(server, lambda: run_load(load))
         check_aof(server)
-        loading = load_seconds(server)
-    label = f"{writes:,} SETs of {size:,} bytes, pipeline {pipeline}"
-    return {"AOF writes: " + label: seconds, "AOF load: " + label: loading}
+        label = f"{writes:,} SETs of {size:,} bytes, pipeline {pipeline}"
+        loading = measure_load(server, "AOF load: " + label)
+    return {"AOF writes: " + label: seconds, **loading}
 
 
 def fill(server: PinnedServer, keys: int, size: int) -> None:
@@ -72,9 +77,9 @@ def measure_rdb(binary: str, keys: int, size: int, settings: Sequence[object]) -
         seconds = cpu_seconds_of(server, lambda: expect("+OK", server.port, "SAVE", timeout=600))
         with open(server.directory / "dump.rdb", "rb") as file:
             require((b"key:0" in file.read(4096)) != bool(settings), "the snapshot's encryption does not match the settings")
-        loading = load_seconds(server)
-    label = f"{keys:,} values of {size:,} bytes"
-    return {"SAVE: " + label: seconds, "RDB load: " + label: loading}
+        label = f"{keys:,} values of {size:,} bytes"
+        loading = measure_load(server, "RDB load: " + label)
+    return {"SAVE: " + label: seconds, **loading}
 
 
 def compare(workload: Workload, encrypting: Sequence[object], rounds: int) -> list[list[str]]:

@@ -71,14 +71,15 @@ class Process:
 
     def spawn(self, *arguments: object) -> None:
         """Does not wait. An earlier process must have ended."""
-        self._command = [*self._prefix, self.program, *map(str, arguments)]
+        self._command = [self.program, *map(str, arguments)]
         self.respawn()
 
-    def respawn(self) -> None:
-        """Spawns the previous command again."""
+    def respawn(self, prefix: Sequence[str] = ()) -> None:
+        """Spawns the previous command again, optionally with another prefix."""
         assert self._child is None or self._child.poll() is not None, "the previous process is still running"
         with open(self.directory / "log", "ab") as log:
-            self._child = subprocess.Popen(self._command, cwd=self.directory, env=self._environment, stdout=log, stderr=log)
+            command = [*(prefix or self._prefix), *self._command]
+            self._child = subprocess.Popen(command, cwd=self.directory, env=self._environment, stdout=log, stderr=log)
 
     def kill(self) -> None:
         self.child.kill()
