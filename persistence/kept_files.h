@@ -27,4 +27,15 @@ namespace keel {
 [[nodiscard]] Result<std::string> copy_end(FileSystem& files, const std::string& path, std::uint64_t offset,
                                            Bytes word);
 
+// The incomplete write at the end of an encrypted file.
+struct TornWrite {
+    std::uint64_t bytes = 0;  // on disk; 0 if there is none
+    std::string copy{};       // the path, if it was kept
+    std::string message{};    // for the operator
+};
+
+// Before a truncation: copies it to "<path>.torn" (docs/reference/file-formats.md), unless the file ends within its
+// first record. A failure, such as a full disk, is only reported in the message.
+[[nodiscard]] TornWrite keep_torn_write(FileSystem& files, const std::string& path);
+
 }  // namespace keel

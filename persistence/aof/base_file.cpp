@@ -60,4 +60,8 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
     return out.finish();
 }
 
+bool is_empty_rdb_base(FileSystem& files, const std::string& path) {
+    return path.ends_with(".base.rdb") && files.underlying().size(path).value_or(1) == 0;
+}
+
 }  // namespace keel::aof

@@ -14,4 +14,8 @@ namespace keel::aof {
 // A stream with SnapshotContent::as_payloads is written as commands, which holds the payload of one key in memory at a time.
 Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& settings, std::int64_t now_s);
 
+// Whether the file is named *.base.rdb and has no bytes. It has probably lost its data, but cannot be refused: Redis 7.0
+// writes one if aof-use-rdb-preamble is enabled during the rewrite of an empty dataset.
+[[nodiscard]] bool is_empty_rdb_base(FileSystem& files, const std::string& path);
+
 }  // namespace keel::aof

@@ -263,6 +263,7 @@ Status Replay::cut() {
                     kept ? fmt::format("It stays in {}.", *kept)
                          : fmt::format("It could not be kept: {}.", kept.error().text()));
     }
+    if (const TornWrite torn = keep_torn_write(folder_.files(), path); torn.bytes > 0) log_warning("{}", torn.message);
     log_warning("!!! Truncating the AOF {} at offset {} !!!", file(), reader_->good());
     KEEL_TRY(chain_, reader_->chain_at_good());
     KEEL_TRY(auto end, folder_.files().open_append(path));

@@ -194,6 +194,10 @@ Result<bool> is_snapshot(ReadFile& file) {
 Result<FileSource> FileSource::open(FileSystem& files, const std::string& path) {
     KEEL_TRY(std::unique_ptr<ReadFile> file, files.open_read(path));
     KEEL_TRY(const std::uint64_t size, file->size());
+    if (size == 0 && file->torn_bytes() > 0) {
+        return Error{
+            fmt::format("Can't read {}: the encrypted file is truncated after {} bytes", path, file->torn_bytes())};
+    }
     return FileSource{std::move(file), size};
 }
 

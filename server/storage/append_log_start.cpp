@@ -31,6 +31,7 @@
 #include "server/storage/append_log_parts.h"
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
+#include "server/storage/file_encryption.h"
 #include "server/storage/log_applier.h"
 #include "server/storage/replication_hooks.h"
 #include "server/storage/snapshots.h"
@@ -44,6 +45,19 @@ constexpr ErrorText kCannotLoad{"ERR Error trying to load the append only file, 
 constexpr ErrorText kBeginning{"ERR The initial rewrite of the append only file has not finished"};
 constexpr ErrorText kDiskFails{"ERR The append only file can't be written now"};
 constexpr std::uint64_t kMaxLoggedFailures = 100;
+
+// Continues in a new incremental file if the last one has another encryption key, or none.
+void leave_stale_file(aof::Log& log, aof::Helper& helper, std::int64_t now_ms) {
+    const std::string path = log.folder().path_of(log.manifest().incremental().back().name);
+    if (!is_stale_at_startup(path)) return;
+    const auto warn_of_failure = [path](const Status& status) {
+        if (status) return;
+        log_warning("Until the next rewrite, new writes are appended to {}, with its old encryption key or none: {}",
+                    path, status.error().text());
+    };
+    warn_of_failure(log.begin_segment(now_ms, warn_of_failure));
+    helper.drain();
+}
 
 }  // namespace
 
@@ -84,7 +98,20 @@ Status AppendLog::load() {
     for (const aof::LogFile& file : manifest.files()) bytes += files_.size(log.folder().path_of(file.name)).value_or(0);
     const LoadingScope loading{deps_.loading, bytes};
     KEEL_TRY(const aof::Chain chain, replay(log.folder(), manifest));
+    if (manifest.base() && aof::is_empty_rdb_base(files_, log.folder().path_of(manifest.base()->name))) {
+        log_warning(
+            "The AOF base file {} is empty. Data may be missing. Stop the server and restore the file, or run "
+            "BGREWRITEAOF if the data is complete",
+            log.folder().path_of(manifest.base()->name));
+        // The snapshot may be the only copy of that data, also after a restart.
+        deps_.snapshots.set_unread();
+        last_saved_.reset();
+        to_note_.reset();
+        static_cast<void>(manifest.forget_snapshots());
+        if (const Status saved = log.folder().forget_snapshots(); !saved) log_warning("{}", saved.error().text());
+    }
     KEEL_TRY(go_on(std::move(manifest), chain));
+    leave_stale_file(log, parts_->helper, deps_.clock.wall_ms());
     log_notice("DB loaded from append only file: {:.3f} seconds",
                static_cast<double>(deps_.clock.steady_us() - started_us) / 1e6);
     return {};

@@ -5,12 +5,14 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "conf/config.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/process.h"
 #include "conf/settings/snapshot.h"
+#include "persistence/aof/base_file.h"
 #include "persistence/posix_file_system.h"
 #include "persistence/scratch_policy.h"
 #include "protocol/base/check.h"
@@ -31,6 +33,20 @@ using encryption::key_id_text;
 encryption::EncryptedFileSystem& encrypted_files() {
     static auto* const files = new encryption::EncryptedFileSystem{system_files()};
     return *files;
+}
+
+// Changes when a file is replaced or modified. Empty if the file is missing.
+using FileVersion = std::optional<std::tuple<dev_t, ino_t, off_t, time_t, std::int64_t>>;
+
+FileVersion version_of(const std::string& path) {
+    struct stat status {};
+    if (::stat(path.c_str(), &status) != 0) return std::nullopt;
+    return std::tuple{status.st_dev, status.st_ino, status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec};
+}
+
+FileVersion& own_snapshot() {
+    static FileVersion version;
+    return version;
 }
 
 Result<encryption::KeyRing> load_key_file(const std::string& path) {
@@ -60,14 +76,24 @@ void warn_of_stale_file(const DataFile& file) {
     std::string state = file.key ? "is encrypted with the key " + key_id_text(*file.key) : "is not encrypted";
     if (lacks_key_of(encrypted_files().keys(), file)) state += ", which this server does not have";
     Bytes remedy = "Delete it when it is no longer needed";
-    if (file.use == DataFile::Use::snapshot) remedy = "Run BGSAVE, or delete it";
-    if (file.use == DataFile::Use::aof) remedy = "Run BGREWRITEAOF";
+    if (file.use == DataFile::Use::snapshot) remedy = "Unless you need its data, run BGSAVE or delete it";
+    if (file.use == DataFile::Use::aof) remedy = "Copy the AOF, and then run BGREWRITEAOF";
     log_warning("{} {}. It is not converted automatically. {}", file.path, state, remedy);
 }
 
 }  // namespace
 
 FileSystem& data_files() { return encrypted_files(); }
+
+void note_own_snapshot(const std::string& path) { own_snapshot() = version_of(path); }
+
+bool is_stale_at_startup(const std::string& path) {
+    using Kind = encryption::FileKey::Kind;
+    const encryption::KeyRing& ring = encrypted_files().keys();
+    if (ring.empty()) return false;
+    const auto key = encrypted_files().key_of(path);
+    return !key || key->kind == Kind::plain || (key->kind == Kind::encrypted && key->id != ring.ids().front());
+}
 
 FileEncryption::FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving)
     : deps_(deps), is_receiving_(std::move(is_receiving)) {}
@@ -97,7 +123,12 @@ bool FileEncryption::uses_keys() const {
 Status FileEncryption::start() {
     KEEL_TRY(prepare_keys());
     install_keys();
-    if (conversion_) conversion_->is_from_startup = true;
+    note_own_snapshot(deps_.snapshots.path());  // startup loads it, finds that the AOF covers it, or marks it unread
+    if (!conversion_) return {};
+    conversion_->is_from_startup = true;
+    const DataPaths data = paths();
+    if (const auto manifest = data.aof.load(); data.is_aof_enabled && manifest && manifest->base())
+        started_with_empty_base_ = aof::is_empty_rdb_base(data_files(), data.aof.path_of(manifest->base()->name));
     return {};
 }
 
@@ -171,6 +202,7 @@ void FileEncryption::install_keys() {
     encrypted_files().set_keys(std::move(next.ring), key ? NewFiles::encrypted : NewFiles::plain);
     ScratchPolicy::set_encrypted(key.has_value());
     files_ = std::move(next.files);
+    logged_.clear();
     ++generation_;
     conversion_.reset();
     const bool has_stale_file = std::ranges::any_of(files_, [this](const DataFile& file) { return is_stale(file); });
@@ -213,19 +245,23 @@ void FileEncryption::begin_scan() {
                          files_ = std::move(files);
                          if (had_writer) return;
                          writer_keys_.clear();  // the scan has seen all that they wrote
-                         if (conversion_) continue_conversion();
+                         if (conversion_) return continue_conversion();
+                         log_new_stale_files();
                      });
 }
 
 bool FileEncryption::is_convertible(const DataFile& file) const {
     if (!is_stale(file) || !file.error.empty() || lacks_key_of(encrypted_files().keys(), file)) return false;
-    // The operator needs the old files to recover the commands that were skipped.
-    if (conversion_->is_from_startup && deps_.append_log.figures().failed_commands > 0) return false;
+    // The operator needs the old files to recover the data that was not loaded.
+    const bool may_lack_data = started_with_empty_base_ || deps_.append_log.figures().failed_commands > 0;
+    if (conversion_->is_from_startup && may_lack_data) return false;
     if (file.use == DataFile::Use::aof) return deps_.append_log.is_enabled();
-    return file.use == DataFile::Use::snapshot && !deps_.settings.snapshot.save.empty();
+    if (file.use != DataFile::Use::snapshot || deps_.settings.snapshot.save.empty()) return false;
+    // A running save may have replaced the file already. The conversion waits for it, and checks again.
+    return has_writer() || version_of(file.path) == own_snapshot();
 }
 
-// The scan lists the AOF first. It is the more urgent, because new writes are still appended to its stale file.
+// The scan lists the AOF first. It is the more urgent, because new writes may be appended to its stale file.
 void FileEncryption::continue_conversion() {
     constexpr std::int64_t kMinRetryUs = 1'000'000;
     constexpr std::int64_t kMaxRetryUs = 600'000'000;  // each failed rewrite adds a file to the AOF
@@ -251,11 +287,16 @@ void FileEncryption::continue_conversion() {
         deps_.snapshots.schedule();
 }
 
+void FileEncryption::log_new_stale_files() {
+    for (const DataFile& file : files_) {
+        if (is_stale(file) && std::ranges::find(logged_, file) == logged_.end()) warn_of_stale_file(file);
+    }
+    logged_ = files_;
+}
+
 void FileEncryption::end_conversion() {
     conversion_.reset();
-    for (const DataFile& file : files_) {
-        if (is_stale(file)) warn_of_stale_file(file);
-    }
+    log_new_stale_files();
     const std::string needed = needed_key_ids();
     log_notice("The conversion of data files has ended. Encryption keys needed: {}", needed.empty() ? "none" : needed);
 }

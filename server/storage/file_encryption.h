@@ -11,7 +11,7 @@
 // Invariants:
 //   1. A key file is accepted only if it opens every file that startup reads, and those that are being written.
 //   2. Disabling encryption keeps the keys in memory, for reading.
-//   3. Only startup and CONFIG SET begin a conversion, so a snapshot that is copied in for a restore is not replaced.
+//   3. Only startup and CONFIG SET begin a conversion. It leaves a snapshot that was copied in since startup.
 //   4. A conversion replaces only files that the server replaces anyway: an open AOF, and a snapshot with save points.
 //
 // Not here: the format (persistence/encryption), and scratch files (persistence/scratch_policy.h).
@@ -31,6 +31,11 @@
 namespace keel {
 
 struct StorageDependencies;
+
+// Records the snapshot that this process has just loaded or saved (invariant 3). Like the keys, it is process-wide.
+void note_own_snapshot(const std::string& path);
+// At startup: whether appends to this file would not be encrypted with the configured key.
+[[nodiscard]] bool is_stale_at_startup(const std::string& path);
 
 class FileEncryption {
   public:
@@ -82,6 +87,7 @@ class FileEncryption {
     void begin_scan();
     void continue_conversion();
     void end_conversion();
+    void log_new_stale_files();
 
     const StorageDependencies& deps_;
     std::function<bool()> is_receiving_;
@@ -89,9 +95,11 @@ class FileEncryption {
     OptionalKey current_key_;
     std::set<OptionalKey> writer_keys_;  // earlier keys, which a running save, rewrite or full sync may be using
     std::vector<DataFile> files_;        // from the last scan
+    std::vector<DataFile> logged_;       // files_ at the last log_new_stale_files()
     std::optional<Conversion> conversion_;
     std::uint64_t generation_ = 0;  // counts changes of the keys, which invalidate a running scan
     std::int64_t next_scan_us_ = 0;
+    bool started_with_empty_base_ = false;
     std::unique_ptr<Background> scanner_;  // null until a key is used
 };
 

@@ -28,6 +28,7 @@
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
+#include "server/storage/file_encryption.h"
 #include "server/storage/ledger_replay.h"
 #include "server/storage/replication_hooks.h"
 #include "server/storage/snapshot_task.h"
@@ -320,6 +321,7 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
         static_cast<void>(deps_.scripting.libraries.flush());
     }
     Status loaded = load_file(path(), merge);
+    if (loaded) note_own_snapshot(path());
     if (deps_.keyspace.shared.any() && (!loaded || !save_first)) {
         log_warning("Discarding the site state of the snapshot, which may not match the data. The keys are now local");
         deps_.keyspace.shared.state->reset();
@@ -358,6 +360,7 @@ void Snapshots::on_saved() {
     figures_.last_ok = true;
     figures_.consecutive_failures = 0;
     guard_.saved();
+    note_own_snapshot(saves_to_);
     // Where the AOF was switched on during the save, the child could not note that the snapshot has more.
     if (!logged_at_fork_ && !deps_.settings.aof.enabled) return;
     const auto fingerprint = rdb::fingerprint(files_, saves_to_);

@@ -144,6 +144,51 @@ def test_a_repaired_aof_keeps_its_key(start, saved, directory, tmp_path, repair)
     assert loaded_writes(start, directory, saved.keys) in expected[repair]
 
 
+@pytest.mark.parametrize("repair", ["startup", "fix"])
+@pytest.mark.parametrize("size, missing, zeros, is_kept", [(1000, 1, 1, True), (200_000, 90, 0, True), (1000, 90, 0, False)],
+                         ids=["zeroed end mark", "several records", "incomplete first record"])
+def test_a_torn_write_is_kept(start, saved, repair, size, missing, zeros, is_kept):
+    server = aof.log_of(start, {"encryption-key-file": saved.keys, "appendfsync": "always"})
+    with server.client() as c:
+        assert c("SET", "first", 1) == c("SET", "torn", "v" * size) == "OK"
+    server.kill(), server.wait_exit()
+    path = pathlib.Path(aof.incremental(server))
+    damaged = path.read_bytes()[:-missing] + bytes(zeros)
+    path.write_bytes(damaged)
+    output = aof.again(server).log() if repair == "startup" else check("aof", "--key-file", saved.keys, "--fix", path.parent).stdout
+    position = path.stat().st_size
+    assert f"incomplete encrypted write of {len(damaged) - position} bytes" in output
+    expected = damaged[:64] + position.to_bytes(8, "little") + damaged[position - 17:]
+    assert [copy.read_bytes() for copy in path.parent.glob("*.torn")] == ([expected] if is_kept else [])
+
+
+@pytest.mark.parametrize("torn", ["base", "earlier", "last"])
+def test_only_the_last_file_is_decrypted_with_a_torn_write(saved, directory, tmp_path, torn):
+    base, written = max(directory.rglob("*.base.rdb")), incremental(directory)
+    os.truncate(base if torn == "base" else written, 500)
+    written.with_name("next").write_bytes(b"#note\r\n" if torn == "earlier" else b"")
+    written.with_name("appendonly.aof.manifest").write_text(
+        f"file {base.name} seq 2 type b\nfile {written.name} seq 2 type i\nfile next seq 3 type i\n")
+    done = check("aof", "--key-file", saved.keys, "--decrypt", tmp_path / "out", directory, status=1)
+    assert ("Decrypted" if torn == "last" else "is truncated") in done.stderr
+    assert (tmp_path / "out").exists() == (torn == "last")
+
+
+@pytest.mark.parametrize("size", [20, 500])
+def test_a_truncated_snapshot_is_not_called_empty(start, saved, directory, tmp_path, size):
+    os.truncate(directory / "dump.rdb", size)
+    expected = f"is truncated after {size} bytes"
+    assert expected in check("rdb", "--key-file", saved.keys, "--decrypt", tmp_path / "out", directory / "dump.rdb", status=1).stdout
+    assert not (tmp_path / "out").exists()
+    server = start({"dir": directory, "encryption-key-file": saved.keys}, ready=False)
+    assert server.wait_exit() == 1 and expected in server.stderr()
+
+
+def test_an_empty_base_gets_a_warning(saved, directory):
+    os.truncate(max(directory.rglob("*.base.rdb")), 0)
+    assert "Data may be missing" in check("aof", "--key-file", saved.keys, "--no-replay", directory).stdout
+
+
 def test_an_edited_plain_copy_stays_plain(start, saved, directory, tmp_path):
     plain = tmp_path / "plain"
     plain.mkdir()

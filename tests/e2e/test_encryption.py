@@ -12,8 +12,8 @@ import clusters
 import data
 import keel
 from aof import FOLDER, crash, digest, incremental, persistence, rewritten
-from encryption import (A, B, C, PLANTED, header_key_ids, key_file, key_id, leaks, plant, refusal, restart_with, set_key_file,
-                        settings, wait_for_status)
+from encryption import (A, B, C, PLANTED, header_key_ids, key_file, key_id, kill, leaks, plant, refusal, restart_with,
+                        set_key_file, settings, wait_for_status)
 from group import call, linked, replica_of, replication, syncs, together
 from keel import both_snapshot_methods, config_get, keel_only, plain_only, wait_for
 from resp import Error, encode
@@ -158,6 +158,47 @@ def test_startup_converts_files(saved, keys):
     assert digest(restart_with(server, keys(B))) == before
 
 
+@pytest.mark.parametrize("ring", [[], [A]], ids=["enabling", "rotating"])
+def test_the_snapshot_of_an_earlier_process_is_converted_online(saved, keys, ring):
+    server = crash(saved(keys(*ring)))
+    assert set_key_file(server, keys(B, A)) == "OK"
+    wait_for_status(server, "on", B)
+    assert header_key_ids(server) == {key_id(B)} and "dump.rdb.unread" not in server.files()
+
+
+@pytest.mark.parametrize("ring", [[], [A]], ids=["enabling", "rotating"])
+def test_startup_does_not_append_writes_to_a_stale_file(start, keys, ring):
+    server = start(settings(keys(*ring), {"appendfsync": "always"}))
+    assert call(server, "SET", "text", "a") == "OK"
+    kill(server)
+    base = pathlib.Path(server.file(FOLDER + "/appendonly.aof.1.base.rdb"))
+    base.write_bytes(encode("SET", "text", "a") + encode("INCR", "text"))  # the failure prevents a conversion
+    for _ in range(2):
+        restart_with(server, keys(B, A))
+    plant(server)
+    assert not leaks(server) and key_id(B) in header_key_ids(server)
+    assert call(crash(server), "DBSIZE") == 6 and incremental(server).endswith(".2.incr.aof")
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_an_empty_base_is_reported_and_the_snapshot_is_kept(saved, keys, restarts):
+    server = saved(keys(A))
+    call(server, "BGREWRITEAOF")
+    rewritten(server)
+    kill(server)
+    base, snapshot = server.file(FOLDER + "/appendonly.aof.2.base.rdb"), pathlib.Path(server.file("dump.rdb")).read_bytes()
+    os.truncate(base, 0)
+    assert base + " is empty. Data may be missing" in restart_with(server, keys(B, A)).log()
+    info = wait_for_status(server, "stale-files", B, A)
+    assert info["aof_rewrites"] == info["rdb_saves"] == "0"
+    if restarts:
+        call(server, "BGREWRITEAOF")
+        rewritten(server)
+        wait_for_status(crash(server), "stale-files", B, A)
+    assert call(server, "SAVE") == "OK"
+    assert pathlib.Path(server.file("dump.rdb.unread")).read_bytes() == snapshot
+
+
 def test_startup_keeps_an_aof_with_failed_commands(saved, keys):
     server = saved("")
     server.kill(), server.wait_exit()
@@ -229,6 +270,9 @@ def test_a_snapshot_that_is_copied_in_is_not_replaced(start, saved, keys):
     backup, server = saved("", NO_AOF), start(settings(keys(A), NO_AOF))
     shutil.copy(backup.file("dump.rdb"), server.dir)
     assert wait_for_status(server, "stale-files", A)["rdb_saves"] == "0"
+    server.wait_log("dump.rdb is not encrypted")
+    assert set_key_file(server, keys(A)) == "OK"
+    assert wait_for_status(server, "stale-files", A)["rdb_saves"] == "0"
     assert digest(crash(server)) == digest(backup)
     wait_for_status(server, "on", A)
 
@@ -261,6 +305,19 @@ def test_a_replica_uses_its_own_key(start, saved, keys, config):
     linked(restart_with(replica, keys(C), "--replicaof", "127.0.0.1", str(primary.port)))
     together(primary, replica)
     assert tuple(syncs(primary)) == (1, 1)
+
+
+def test_a_replica_keeps_its_position_when_startup_switches_files(start, keys):
+    primary = start(settings(""))
+    replica = replica_of(start, primary, settings("", {"appendfsync": "always", "snapshot-method": "fork"}))
+    linked(replica)
+    with primary.client() as c:
+        assert c.pipeline([["SELECT", 3], ["INCR", "counter"], ["WAITAOF", 0, 1, 0]])[-1][1] == 1
+        for _ in range(2):
+            linked(restart_with(replica, keys(A), "--rdb-key-save-delay", str(STALL_US)))
+        assert c.pipeline([["INCR", "counter"], ["WAITAOF", 0, 1, 0]])[-1][1] == 1
+    linked(restart_with(replica, keys(A)))
+    assert digest(replica) == digest(primary) and tuple(syncs(primary)) == (1, 3)
 
 
 def test_a_rotation_during_a_full_sync(start, keys):

@@ -135,6 +135,20 @@ def test_a_rotation_continues_when_the_disk_has_space_again(start, keys, appendo
     assert call(restart_with(server, keys(B)), "DBSIZE") == 5
 
 
+def test_startup_with_a_new_key_and_a_torn_write_needs_no_space(start, keys):
+    server = start(settings(keys(A), ALWAYS), surroundings=[SmallDisk(1)])
+    assert call(server, "SET", "first", 1) == call(server, "SET", "torn", 1) == "OK"
+    kill(server)
+    os.truncate(incremental(server), os.path.getsize(incremental(server)) - 1)
+    ballast, disk = pathlib.Path(server.file("ballast")), os.statvfs(server.dir)
+    ballast.write_bytes(bytes(disk.f_bavail * disk.f_frsize))
+    assert call(restart_with(server, keys(B, A)), "KEYS", "*") == [b"first"]
+    assert "It could not be kept" in server.log() and "with its old encryption key or none" in server.log()
+    ballast.unlink()
+    wait_for_status(server, "on", B)
+    assert call(restart_with(server, keys(B)), "KEYS", "*") == [b"first"]
+
+
 def test_no_acknowledged_write_is_lost_when_the_disk_fills_during_a_rotation(start, keys):
     server = start(settings(keys(A), {**ALWAYS, "snapshot-method": "fork"}), surroundings=[SmallDisk(1)])
     ballast = pathlib.Path(server.file("ballast"))

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "conf/settings/process.h"
+#include "persistence/aof/base_file.h"
 #include "persistence/aof/folder.h"
 #include "persistence/aof/reseal.h"
 #include "persistence/kept_files.h"
@@ -400,6 +401,10 @@ bool Checker::conclude(Report& report, const Place& place) {
     if (report.size == 0) {
         report.status = "empty";
         say("{} {} is empty", what, report.name);
+        if (aof::is_empty_rdb_base(files_, place.path)) {
+            report.problem = "Data may be missing. Restore this file, unless there were no keys at the last rewrite";
+            say("Warning: {}", report.problem);
+        }
         return true;
     }
     if (!report.problem.empty()) say("0x{:16x}: {}", report.problem_at, report.problem);
@@ -507,6 +512,10 @@ Status Checker::cut(Report& report, const std::string& path, std::uint64_t size)
     if (size < report.size - report.zeros) {
         KEEL_TRY(report.kept, copy_end(files_, path, size, "cut"));
         say("What is cut off stays in {}", report.kept);
+    }
+    if (const TornWrite torn = keep_torn_write(files_, path); torn.bytes > 0) {
+        say("{}", torn.message);
+        if (report.kept.empty()) report.kept = torn.copy;
     }
     KEEL_TRY(auto file, files_.open_append(path));
     KEEL_TRY(file->truncate(size));

@@ -23,12 +23,15 @@ Status copy_and_sync(ReadFile& from, AppendFile& to) {
     }
 }
 
-Status write_plain_file(FileSystem& files, const std::string& path, const std::string& target) {
+// The copy has no trace of an incomplete write, so `may_be_torn` is only for a file that startup would truncate.
+Status write_plain_file(FileSystem& files, const std::string& path, const std::string& target, bool may_be_torn) {
     FileSystem& disk = files.underlying();
     KEEL_TRY(const bool exists, disk.exists(target));
     if (exists) return io_error("Can't create", target, EEXIST);
     const std::string partial = target + ".partial";
     KEEL_TRY(const auto from, files.open_read(path));
+    if (from->torn_bytes() > 0 && !may_be_torn)
+        return Error{fmt::format("{} is truncated: it ends within an encrypted write", path)};
     KEEL_TRY(const auto to, disk.create(partial));
     Status status = copy_and_sync(*from, *to);
     if (status) status = disk.rename(partial, target);
@@ -42,9 +45,15 @@ Status write_plain_aof(FileSystem& files, const std::string& manifest_path, cons
     constexpr std::uint64_t kMaxManifestBytes = std::uint64_t{64} << 20;
     KEEL_TRY(const std::string text, read_file(files, manifest_path, kMaxManifestBytes));
     KEEL_TRY(aof::Manifest manifest, aof::Manifest::parse(text));
+    const std::string source = folder_of(manifest_path);
+    std::string last_written;  // an interrupted rewrite can leave empty files after it
+    for (const aof::LogFile& file : manifest.incremental()) {
+        KEEL_TRY(const std::uint64_t size, files.underlying().size(join_path(source, file.name)));
+        if (size > 0) last_written = file.name;
+    }
     for (const aof::LogFile& file : manifest.files()) {
-        KEEL_TRY(
-            write_plain_file(files, join_path(folder_of(manifest_path), file.name), join_path(directory, file.name)));
+        KEEL_TRY(write_plain_file(files, join_path(source, file.name), join_path(directory, file.name),
+                                  file.name == last_written));
     }
     while (!manifest.history().empty()) manifest.forget_history(std::string{manifest.history().back().name});
     const std::string target = join_path(directory, std::filesystem::path{manifest_path}.filename().native());
@@ -88,7 +97,7 @@ bool use_key_file(encryption::EncryptedFileSystem& files, const std::string& key
 
 bool decrypt_file(FileSystem& files, const std::string& path, const std::string& target) {
     ::umask(S_IRWXG | S_IRWXO);
-    return report_decryption(write_plain_file(files, path, target), path, target);
+    return report_decryption(write_plain_file(files, path, target, path.ends_with(".incr.aof")), path, target);
 }
 
 bool decrypt_aof(FileSystem& files, const std::string& manifest_path, const std::string& target_directory) {
