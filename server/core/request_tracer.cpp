@@ -58,7 +58,8 @@ bool is_preparation(const Session& session, const Command* command) {
     if (command == nullptr) return session.in_transaction();
     if (session.in_transaction()) return !command->is(Flag::unqueued);
     const Bytes name = command->name();
-    return name == "multi" || name == "asking" || name == "client|caching" || name == "client|traceparent";
+    return name == "multi" || name == "asking" || name == "client|caching" || name == "client|reply" ||
+           name == kTraceparentCommand;
 }
 
 // Why the output up to `reply_end` may not be sent yet.
@@ -191,6 +192,11 @@ void RequestTracer::finish(Session& session, std::uint64_t ticks) {
     // CLIENT TRACEPARENT was one of the transaction's commands.
     if (trace.parent && request->command != nullptr && request->command->is(Flag::runs_queue))
         adopt_parent(trace, *request);
+    // A preparation that has waited, as for CLIENT PAUSE, has delayed the traced request. It becomes its sibling.
+    if (const auto parent = trace.parent; parent && !request->context && !request->phases.empty()) {
+        adopt_parent(trace, *request);
+        trace.parent = parent;
+    }
     if (session.reply.errors_written() != request->start.errors)
         request->error_code = known_error_code(session.reply.last_error());
     request->reply_end = session.output_end();

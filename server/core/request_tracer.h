@@ -34,6 +34,8 @@ namespace keel {
 struct OpenRequest;
 struct Tracing;
 
+inline constexpr Bytes kTraceparentCommand = "client|traceparent";
+
 // The span of the session's running or waiting request, if that is sampled or has a parent. Also valid during admission.
 [[nodiscard]] std::optional<TraceContext> trace_context_of(const Session& session);
 // Makes the session's next request a child of `parent`. For command handlers.

@@ -11,6 +11,7 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_node.h"
+#include "server/core/request_tracer.h"
 #include "server/request/audit_hooks.h"
 #include "server/request/consistency_prefix.h"
 #include "server/script/scripting.h"
@@ -83,7 +84,8 @@ bool Dispatcher::look_ahead(const Session& session, const Call& call) {
     const bool waits_for_store = server_.stores && server_.stores->gate().is_loading_for(session);
     if (!waits_for_store && !server_.key_gate.is_loading_for(session)) return false;
     if (!Admission::is_plainly_permitted(session, call)) return true;
-    if (call.command->spec().group == Group::connection) return false;  // it may change the database or the user
+    // The others may change the database or the user.
+    if (call.command->spec().group == Group::connection) return call.command->name() == kTraceparentCommand;
     if (waits_for_store)
         server_.stores->gate().look_ahead(session, call);
     else

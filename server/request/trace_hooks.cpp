@@ -111,7 +111,8 @@ void TraceHooks::record_if_notable(Session& session, const Call& call, const Cal
     has_result_ = false;
     const std::uint64_t ended = server_.dispatcher.lap();
     // If the request has set a parent, it may be a transaction that contains CLIENT TRACEPARENT.
-    const bool is_wanted = session.traces_next || CycleClock::ns(ended - start.ticks) >= slow_ns_;
+    const bool has_parent = session.traces_next && call.command != nullptr && call.command->name() != kTraceparentCommand;
+    const bool is_wanted = has_parent || CycleClock::ns(ended - start.ticks) >= slow_ns_;
     if (!is_wanted && (!session.has_held_output() || slow_ns_ == kNever)) return;
     if (session.closing || session.parked == Parked::blocked || RequestTracer::is_open(session)) return;
     if (!is_wanted && RequestTracer::join_held(session)) return;

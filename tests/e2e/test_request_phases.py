@@ -159,6 +159,28 @@ def test_a_request_during_a_slow_script_uses_up_its_parent(start):
     assert children(server)[1].error == "BUSY"
 
 
+def test_the_keys_of_a_traced_pipeline_are_loaded_together(start):
+    store = model_store.start_store(start, model_store.THROUGH, "timeout %d" % LONG_MS)
+    store.hold(lambda job: job.kind == b"load")
+    with store.server.client() as c:
+        send(c, parent(1), ["GET", "s:1"], parent(2), ["GET", "s:2"])
+        for job in [store.held(), store.held()]:
+            job.finish()
+        assert [c.read() for _ in range(4)] == ["OK", None] * 2
+
+
+def test_the_wait_of_a_queued_command_is_in_the_trace_of_its_transaction(start):
+    server = start(NONE_IS_SLOW)
+    with server.client() as c:
+        send(c, ["CLIENT", "PAUSE", LONG_MS, "WRITE"], parent(), ["MULTI"], ["SET", "key", 1], ["EXEC"])
+        wait_until_blocked(server)
+        inject_delay()
+        assert call(server, "CLIENT", "UNPAUSE") == "OK"
+        assert [c.read() for _ in range(5)][-1] == ["OK"]
+    joined = {trace.command: trace for trace in traces(server, trace_id=TRACE_ID)}
+    assert set(joined) == {"set", "exec"} and joined["set"].usec["pause"] >= DELAY_US
+
+
 # ---- Waits before the reply
 
 @pytest.mark.parametrize("event, error", [("LPUSH list 1", ""), ("CLIENT UNBLOCK {} ERROR", "UNBLOCKED"),
