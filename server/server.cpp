@@ -219,7 +219,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                   const std::uint64_t buffers =
                       stream_buffer_bytes(*this) + clients.oversized().bytes() + keyspace.views.extra_bytes() +
                       (cluster ? cluster_buffer_bytes(*this) : 0) + (tier ? tier->buffer_bytes() : 0) +
-                      (shares_keys ? sites->uncounted_bytes() : 0);
+                      (shares_keys ? sites->uncounted_bytes() : 0) + exporter->queue_bytes();
                   const std::uint64_t unreported =
                       untold.bytes() + keyspace.changes.memory_bytes() + search->uncounted_bytes();
                   return memory_against_limit(*scripting, buffers, unreported) + compaction.lasting_holes();

@@ -7,6 +7,7 @@
 #include "server/info/info.h"
 #include "server/info/memory_report.h"
 #include "server/info/sections.h"
+#include "server/otlp/exporter.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
 #include "server/tier/tier.h"
@@ -64,9 +65,9 @@ void write_scripts(const script::Scripting& scripting, MetricSink& out) {
     out.size("used_memory_scripts", sources + codes);
 }
 
-void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, std::uint64_t tier_bytes, MetricSink& out) {
+void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, std::uint64_t other_bytes, MetricSink& out) {
     out.field("mem_not_counted_for_evict", report.log + report.backlog + report.stored_stream + report.read_views +
-                                               tier_bytes + report.site_uncounted);
+                                               other_bytes + report.site_uncounted);
     out.field("mem_replication_backlog", report.backlog);
     out.field("mem_total_replication_buffers", report.backlog);
     out.field("mem_replica_full_sync_buffer", report.stored_stream);
@@ -103,7 +104,7 @@ void memory(const Server& server, MetricSink& out) {
     out.field("maxmemory_policy", eviction_policy_name(server));
     write_ratios(report, out);
     write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0,
-                  server.tier ? server.tier->buffer_bytes() : 0, out);
+                  (server.tier ? server.tier->buffer_bytes() : 0) + server.exporter->queue_bytes(), out);
     out.field("mem_clients_slaves", report.clients_replica);
     out.field("mem_clients_normal", report.clients_normal);
     write_referenced_output(server.clients, out);

@@ -34,6 +34,7 @@ void BatchSender::set_destination(std::shared_ptr<const Destination> destination
     if (!destination_) {
         state_.dropped_spans += state_.queued_spans.exchange(0);
         batches_.clear();
+        state_.queue_bytes = 0;
     }
     changed_.notify_all();
 }
@@ -47,6 +48,7 @@ void BatchSender::add(const EncodedSpans& spans) {
             return;
         }
         batches_.emplace_back(std::make_shared<Batch>())->json.reserve(kMaxBatchBytes);
+        state_.queue_bytes += kMaxBatchBytes;
         changed_.notify_all();
     }
     batches_.back()->json += spans.json;
@@ -125,6 +127,7 @@ void BatchSender::record(const Outcome& outcome) {
     (outcome.is_retryable ? state_.dropped_spans : state_.exported_spans) += batch.count - outcome.rejected_spans;
     state_.queued_spans -= batch.count;
     batches_.pop_front();
+    state_.queue_bytes -= kMaxBatchBytes;
 }
 
 // Exponential backoff from 250 ms to 16 s, less a jitter of up to a half. "Retry-After: 0" must not cause a busy loop.

@@ -28,6 +28,7 @@ class BatchSender {
     // Readable without the lock, because a crash report includes INFO.
     struct State {
         std::atomic<std::uint64_t> queued_spans = 0;
+        std::atomic<std::uint64_t> queue_bytes = 0;
         std::atomic<std::uint64_t> exported_spans = 0;
         std::atomic<std::uint64_t> rejected_spans = 0;
         std::atomic<std::uint64_t> dropped_spans = 0;

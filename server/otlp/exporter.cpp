@@ -109,6 +109,8 @@ void Exporter::flush() {
 
 bool Exporter::is_failing() const { return sender_ && sender_->state().is_failing; }
 
+std::uint64_t Exporter::queue_bytes() const { return sender_ ? sender_->state().queue_bytes.load() : 0; }
+
 void Exporter::report(MetricSink& out) const {
     const BatchSender::State unused;
     const BatchSender::State& state = sender_ ? sender_->state() : unused;

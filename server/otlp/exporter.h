@@ -39,6 +39,8 @@ class Exporter final : public TraceSink {
     void flush();
 
     [[nodiscard]] bool is_failing() const;
+    // Does not count for maxmemory, so that a dead collector evicts no keys.
+    [[nodiscard]] std::uint64_t queue_bytes() const;
     void report(MetricSink& out) const;
     void reset_counters();
 

@@ -240,6 +240,7 @@ def test_a_dead_collector_costs_a_bounded_queue(server, c):
     for _ in range(20):
         trace_many(c, 1000)
     assert int(server.info("memory")["used_memory"]) - before < 6 << 20
+    assert c.pipeline([["CONFIG", "SET", "maxmemory", before + (3 << 20)], ["SET", "key", 1]]) == ["OK", "OK"]
     server.wait_log(f"{port}: Connection refused")
     assert "trace_export_failed" in metrics_port.problems(server)
     with Receiver(port=port) as receiver:
