@@ -141,6 +141,11 @@ void HeldOutput::set_committed(const repl::Watermark& committed) {
     if (has_changed || next_timeout_us_ <= expired_us_) resume_unblocked();
 }
 
+void HeldOutput::note_durable_stream(std::uint64_t offset) {
+    deps_.tracer.set_durable_stream_offset(offset);
+    for (Connection* const connection : held_) deps_.tracer.update_held(*connection);
+}
+
 void HeldOutput::release_held() {
     for (const auto& [id, connection] : deps_.connections) {
         connection->reply_marks.clear();

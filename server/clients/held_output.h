@@ -61,6 +61,7 @@ class HeldOutput final : public HeldReplies {
     void release_held() override;
     [[nodiscard]] bool holds_replies() const override { return waits_for_aof_; }
     void set_committed(const repl::Watermark& committed) override;
+    void note_durable_stream(std::uint64_t offset) override;
     void release_saved() override { resume_unblocked(); }
     [[nodiscard]] std::int64_t next_timeout_us() const override { return next_timeout_us_; }
 

@@ -62,14 +62,6 @@ bool is_preparation(const Session& session, const Command* command) {
            name == kTraceparentCommand;
 }
 
-// Why the output up to `reply_end` may not be sent yet.
-std::optional<RequestPhase> holding_phase(const Session& session, std::uint64_t reply_end) {
-    if (session.reply_marks.holds_before(reply_end)) return RequestPhase::fsync;
-    const std::optional<ConsistencyLevel> level = session.unconfirmed.level_before(reply_end);
-    if (!level) return std::nullopt;
-    return *level == ConsistencyLevel::eventual ? RequestPhase::write_through : RequestPhase::quorum;
-}
-
 std::size_t hold_count(const Session& session) { return session.reply_marks.size() + session.unconfirmed.size(); }
 
 OpenRequest* current_request(const Session& session) {
@@ -214,7 +206,34 @@ void RequestTracer::finish(Session& session, std::uint64_t ticks) {
     detach_if_unused(session);
 }
 
+// ---- Delays
+
+bool RequestTracer::is_slow(std::uint64_t duration_ns) const {
+    return settings_.slower_than_us >= 0 && std::cmp_greater_equal(duration_ns / 1000, settings_.slower_than_us);
+}
+
+void RequestTracer::record_delay(const Session& session, RequestPhase phase, std::uint64_t began_ticks) {
+    if (session.is_obeyed) return;  // it gets no reply
+    OpenRequest request;
+    request.command = session.last_command;
+    request.user = session.rights;
+    request.start = {.ticks = began_ticks, .errors = 0, .db = session.db_index};
+    request.phase = phase;
+    request.phase_ticks = began_ticks;
+    publish(session, request, CycleClock::ticks());
+}
+
 // ---- Held replies
+
+// Why the output up to `reply_end` may not be sent yet.
+std::optional<RequestPhase> RequestTracer::holding_phase(const Session& session, std::uint64_t reply_end) const {
+    if (session.reply_marks.holds_before(reply_end)) return RequestPhase::fsync;
+    const std::optional<ConsistencyLevel> level = session.unconfirmed.level_before(reply_end);
+    if (!level) return std::nullopt;
+    if (*level == ConsistencyLevel::eventual) return RequestPhase::write_through;
+    const bool awaits_fsync = has_aof_ && session.unconfirmed.first_needed().disk > durable_stream_offset_;
+    return awaits_fsync ? RequestPhase::fsync : RequestPhase::quorum;
+}
 
 bool RequestTracer::join_held(Session& session) {
     SessionTrace* const trace = session.trace.get();
@@ -283,10 +302,8 @@ void RequestTracer::publish(const Session& session, OpenRequest& request, std::u
         trace.duration_ns += span.duration_ns;
         if (!is_idle_phase(span.phase)) trace.active_ns += span.duration_ns;
     }
-    const bool is_slow =
-        settings_.slower_than_us >= 0 && std::cmp_greater_equal(trace.active_ns / 1000, settings_.slower_than_us);
     const bool is_sampled = request.context && request.context->is_sampled;
-    if (!is_slow && !is_sampled) return;
+    if (!is_slow(trace.active_ns) && !is_sampled) return;
     const std::int64_t now_us = clock_.wall_us();
     if (sink_ == nullptr && !slowest_.accepts(trace.active_ns, now_us)) return;
 

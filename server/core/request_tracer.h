@@ -82,11 +82,20 @@ class RequestTracer {
     // The reply is in the output, and its holds are in place.
     void finish(Session& session, std::uint64_t ticks);
 
+    // ---- Delays between the end of a request and the sending of its reply
+
+    [[nodiscard]] bool is_slow(std::uint64_t duration_ns) const;
+    // Publishes the time since `began_ticks` as a trace of its own, for the session's last command.
+    void record_delay(const Session& session, RequestPhase phase, std::uint64_t began_ticks);
+
     // ---- Held replies
 
     // For a request that was not opened: if its reply waits for the same holds as the last held request, and since the same
     // event-loop iteration, it is counted with that one.
     [[nodiscard]] static bool join_held(Session& session);
+    // These two tell the local fsync of a STRONG reply from the wait for the other voters.
+    void set_has_aof(bool has_aof) { has_aof_ = has_aof; }
+    void set_durable_stream_offset(std::uint64_t offset) { durable_stream_offset_ = offset; }
     // The session's holds may have changed.
     void update_held(Session& session) {
         if (session.trace) advance_held(session);
@@ -108,6 +117,7 @@ class RequestTracer {
     void copy_keys(const Call& call, OpenRequest& request);
     void end_phase(OpenRequest& request, std::uint64_t ticks);
     void change_phase(OpenRequest& request, RequestPhase phase, std::uint64_t ticks);
+    [[nodiscard]] std::optional<RequestPhase> holding_phase(const Session& session, std::uint64_t reply_end) const;
     void advance_held(Session& session);
     void publish_held(Session& session, std::size_t count, std::uint64_t ticks);
     void publish(const Session& session, OpenRequest& request, std::uint64_t ticks);
@@ -118,6 +128,8 @@ class RequestTracer {
     TraceSink* sink_ = nullptr;
     SlowestRequests slowest_;
     std::array<WaitTimes, kRequestPhaseCount> wait_times_;
+    bool has_aof_ = false;
+    std::uint64_t durable_stream_offset_ = 0;
     std::size_t held_count_ = 0;
     std::uint64_t dropped_ = 0;
     // Reused, so that recording a request rarely allocates.

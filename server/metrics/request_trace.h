@@ -41,6 +41,9 @@ enum class RequestPhase : std::uint8_t {
     queue,      // the wait has ended, and the event loop serves other clients first
     pause,      // CLIENT PAUSE, a failover or a shutdown
     eviction,
+    // Known only after the request has ended: see RequestTracer::record_delay().
+    effects,
+    aof_write,
     // Held replies. Where these waits overlap, the time counts for the first.
     fsync,
     quorum,

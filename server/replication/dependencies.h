@@ -21,6 +21,7 @@ class Dialer;
 class Effects;
 class Executor;
 class SnapshotSource;
+class HeldReplies;
 class KeyGate;
 class Keyspace;
 class Loading;
@@ -56,6 +57,7 @@ struct ReplicationDependencies {
     Keyspace& keyspace;
     Effects& effects;
     Sessions& clients;
+    HeldReplies& held_replies;
     Pause& pause;
     Executor& executor;
     Waiters& waiters;

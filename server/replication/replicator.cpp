@@ -448,7 +448,9 @@ void Replicator::send() {
 void Replicator::note_durable(std::uint64_t log_offset) {
     Parts& parts = *parts_;
     parts.deps.confirmations.note_news();
-    if (parts.durable.note_synced(log_offset)) parts.node.link().note_durable();
+    if (!parts.durable.note_synced(log_offset)) return;
+    parts.node.link().note_durable();
+    parts.deps.held_replies.note_durable_stream(parts.durable.offset());
 }
 
 void Replicator::cron() {

@@ -207,8 +207,11 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
 [[gnu::always_inline]] inline void Dispatcher::publish(Call& call, int db) {
     if (server_.tracking.any()) [[unlikely]]
         server_.tracking.after(*call.command, call.words);
-    if (server_.after_command.drain(&call, db)) [[unlikely]]
+    if (server_.after_command.drain(&call, db)) [[unlikely]] {
+        const std::uint64_t ended = lap_;
         begin_laps();  // telling others is not the next command's
+        if (depth_ == 0 && !replaying_) traces_.on_effects(running_session_, ended);
+    }
     if (server_.keyspace.changes.has_records()) [[unlikely]]
         report_key_changes();
 }
@@ -230,6 +233,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     const std::uint64_t indexing_ns = CycleClock::ns(lap_ - ended);
     running_->command->stats.ns += indexing_ns;
     server_.stats.loop.execute_ns += indexing_ns;
+    traces_.on_effects(running_session_, ended);
     if (server_.clients.budget().spent()) server_.sliced_replies.yield(cx_);
 }
 

@@ -34,6 +34,7 @@ void TraceHooks::apply_settings() {
     mode_ = settings.sample_rate > 0 ? TraceMode::samples : TraceMode::none;
     if (slow_ns_ != kNever && replies_may_wait_for_disk(server_.settings)) mode_ = TraceMode::holds;
     until_sampled_ = server_.tracer->draw_sample_interval();
+    server_.tracer->set_has_aof(server_.settings.aof.enabled);
 }
 
 CallStart TraceHooks::start_of(const Session& session) const {
@@ -102,6 +103,13 @@ Ran TraceHooks::end(Session& session, Ran ran) {
     if (!has_result_) record_if_notable(session, call, start);
 }
 
+// A request that is open, or will be for its voters, counts this time as execution.
+[[gnu::noinline]] void TraceHooks::on_effects(const Session* session, std::uint64_t began_ticks) {
+    if (CycleClock::ns(server_.dispatcher.lap() - began_ticks) < slow_ns_ || session == nullptr) return;
+    if (has_result_ || session->holds_reply || RequestTracer::is_open(*session)) return;
+    server_.tracer->record_delay(*session, RequestPhase::effects, began_ticks);
+}
+
 void TraceHooks::trace_running_exec() {
     awaits_exec_ = true;
     server_.call_recorder.update_thresholds();
@@ -111,7 +119,8 @@ void TraceHooks::record_if_notable(Session& session, const Call& call, const Cal
     has_result_ = false;
     const std::uint64_t ended = server_.dispatcher.lap();
     // If the request has set a parent, it may be a transaction that contains CLIENT TRACEPARENT.
-    const bool has_parent = session.traces_next && call.command != nullptr && call.command->name() != kTraceparentCommand;
+    const bool has_parent =
+        session.traces_next && call.command != nullptr && call.command->name() != kTraceparentCommand;
     const bool is_wanted = has_parent || CycleClock::ns(ended - start.ticks) >= slow_ns_;
     if (!is_wanted && (!session.has_held_output() || slow_ns_ == kNever)) return;
     if (session.closing || session.parked == Parked::blocked || RequestTracer::is_open(session)) return;

@@ -48,6 +48,8 @@ class TraceHooks {
     void on_wait(Session& session, const Call& call, Ran ran);
     // For a command outside transactions and scripts, or for one of those as a whole.
     void on_result(Session& session, const Call& call, const CallStart& start);
+    // The command's notifications, invalidations or indexing have run since `began_ticks`, until the dispatcher's lap.
+    void on_effects(const Session* session, std::uint64_t began_ticks);
     // The running transaction has got a parent, so it must be recorded however fast it is.
     void trace_running_exec();
 

@@ -52,6 +52,8 @@ class HeldReplies {
     // Releases the replies that `committed` covers. Those of another epoch, and those whose timeout has expired, become
     // UNCERTAIN. Once per event-loop iteration.
     virtual void set_committed(const repl::Watermark& committed) = 0;
+    // The local AOF is durable up to this replication offset. Releases nothing, but ends a phase of traces.
+    virtual void note_durable_stream(std::uint64_t offset) = 0;
     // Releases or replaces the replies whose write-through commit has ended.
     virtual void release_saved() = 0;
     // When set_committed() must run for a timeout, by the steady clock.

@@ -49,6 +49,7 @@ class UnconfirmedReplies {
         if (holds_.empty() || holds_[first_].begin + shift_ >= end) return std::nullopt;
         return holds_[first_].level;
     }
+    [[nodiscard]] const repl::Watermark& first_needed() const { return holds_[first_].needed; }
     [[nodiscard]] std::size_t memory_bytes() const { return holds_.capacity() * sizeof(Hold); }
 
     // Adjacent replies of one iteration share a hold.

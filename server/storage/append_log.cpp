@@ -14,6 +14,8 @@
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/core/executor.h"
+#include "server/core/request_tracer.h"
+#include "server/metrics/cycle_clock.h"
 #include "server/session/sessions.h"
 #include "server/storage/append_log_parts.h"
 #include "server/storage/command_stream.h"
@@ -147,7 +149,7 @@ void AppendLog::bind(Session& session, std::uint64_t reply_at) {
     if (session.holds_reply && session.consistency.request_level == ConsistencyLevel::strong) return;
     if (!parts_->log.reply_offset()) {
         if (turn_writers_.empty() || turn_writers_.back().session != &session)
-            turn_writers_.push_back({&session, reply_at});
+            turn_writers_.push_back({&session, session.id, reply_at});
         return;
     }
     session.reply_marks.add(reply_at, said_offset(), true, parts_->log.written_offset());
@@ -164,7 +166,12 @@ void AppendLog::write_turn() {
     aof::Log& log = parts_->log;
     if (on_ && (skipped_ > 0 || place_urgent_)) [[unlikely]]
         annotate(deps_.replication.relayed_db());
+    const std::uint64_t began = CycleClock::ticks();
     if (log.mode() != aof::Log::Mode::off) log.write(now_ms);
+    if (!turn_writers_.empty() && deps_.tracer.is_slow(CycleClock::ns(CycleClock::ticks() - began))) [[unlikely]] {
+        if (const Session* const writer = deps_.clients.find(turn_writers_.front().session_id))
+            deps_.tracer.record_delay(*writer, RequestPhase::aof_write, began);
+    }
     // Replies that no longer need the disk: another appendfsync, or no syncs while a child is at work.
     if (deps_.held_replies.holds_replies() && !log.reply_offset()) deps_.held_replies.release_held();
     if (stop_wanted_ && !parts_->is_disk_stalled() && close()) log_notice("The AOF is closed");

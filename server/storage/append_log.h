@@ -214,6 +214,7 @@ class AppendLog final : private DurabilityListener {
     std::optional<Error> untold_;  // the refusal that came meanwhile
     struct Writer {
         Session* session;
+        std::uint64_t session_id;
         std::uint64_t reply_at;
     };
     std::vector<Writer> turn_writers_;  // whose replies wait for the end of the turn only

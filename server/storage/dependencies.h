@@ -23,6 +23,7 @@ class Pause;
 class Poller;
 class Registry;
 class ReplicationHooks;
+class RequestTracer;
 struct Role;
 class Sessions;
 class Snapshots;
@@ -67,6 +68,7 @@ struct StorageDependencies {
     Pause& pause;
     Executor& executor;
     Waiters& waiters;
+    RequestTracer& tracer;
     const Role& role;
     Loading& loading;
     const DebugSwitches& debug;

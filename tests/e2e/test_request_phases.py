@@ -298,3 +298,35 @@ def test_write_through(start, value, error):
         assert code(c.read()) == (error or "OK")
     [trace] = traces(store.server, command="set")
     assert trace.error == error and trace.usec["write_through"] >= DELAY_US
+
+
+def test_strong_waits_for_the_local_fsync_and_then_for_the_quorum(start):
+    primary, *replicas = levels.voter_group(start, {**levels.AOF, "consistency-election-timeout": LONG_MS})
+    levels.without_quorum_check(primary)
+    with primary.client() as c:
+        assert c("CONSISTENCY", "STRONG", "SET", "key", 1) == "OK"
+        with stopped(replicas[0]), stopped(replicas[1]):
+            with levels.stalled_fsync(primary):
+                send(c, parent(), ["CONSISTENCY", "STRONG", "INCR", "key"])
+                wait_until_executed(primary, "incr")
+                inject_delay()
+            with primary.client() as other:
+                assert other.pipeline([["SET", "other", 1], ["WAITAOF", 1, 0, 0]])[1][0] == 1
+            inject_delay()
+        assert [c.read(), c.read()] == ["OK", 2]
+    usec = children(primary)[1].usec
+    assert usec["fsync"] >= DELAY_US and usec["quorum"] >= DELAY_US
+
+
+# ---- Delays after the command
+
+@pytest.mark.parametrize("config, phase", [({"appendonly": "yes"}, "aof_write"), ({"notify-keyspace-events": "KEA"}, "effects")])
+def test_slow_work_between_a_command_and_its_reply_is_recorded(start, config, phase):
+    server = start({**config, "trace-slower-than": 20})
+    with server.client() as c, server.client() as subscriber:
+        subscriber("PSUBSCRIBE", "*")
+
+        def is_recorded():  # the write is postponed if an fsync is running
+            assert c("MSET", *(word for number in range(2000) for word in (number, "x" * 500))) == "OK"
+            return any(phase in trace.usec for trace in traces(server, command="mset"))
+        wait_for(is_recorded)
