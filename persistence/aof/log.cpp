@@ -190,8 +190,9 @@ void Log::write(std::int64_t now_ms) {
         const bool due = gone_by(last_seal_ms_, kSecondMs);
         const bool overlaps = syncs_.any() && overlap_.is_allowed();
         const auto began = overlaps ? SyncOverlap::Clock::now() : SyncOverlap::Clock::time_point{};
+        const auto bytes = static_cast<std::int64_t>(buffer_.size());
         if (!put_buffer(always() || due)) return;
-        if (overlaps) overlap_.end_write(began);
+        if (overlaps) overlap_.end_write(began, bytes);
     }
     sync_if_due();
 }

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 
 namespace keel::aof {
 
@@ -30,13 +31,14 @@ class SyncOverlap {
 
     // After an overlapping write. A token bucket limits blocked writes to 5 % of the time. Its burst absorbs a
     // preempted thread, and the limit of the pause is for a stopped process.
-    void end_write(Clock::time_point began) {
+    void end_write(Clock::time_point began, std::int64_t bytes) {
+        constexpr std::chrono::nanoseconds kWorkPerByte{4};  // checksum, encryption and copy: not a wait
         constexpr std::chrono::milliseconds kBlocked{1};
         constexpr int kPauseFactor = 20;
         constexpr std::chrono::milliseconds kBurst{500};
         constexpr std::chrono::seconds kMaxPause{30};
         const auto now = Clock::now();
-        if (const auto took = now - began; took > kBlocked)
+        if (const auto took = now - began - bytes * kWorkPerByte; took > kBlocked)
             paused_until_ = std::min(std::max(paused_until_, now - kBurst) + kPauseFactor * took, now + kMaxPause);
     }
 

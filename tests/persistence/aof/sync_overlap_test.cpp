@@ -20,8 +20,9 @@ TEST_CASE("sync overlap: a blocked write pauses the next fsyncs, and no write wa
     SyncOverlap overlap;
     overlap.request();
     overlap.begin_sync(/*covers_all=*/true);
+    overlap.end_write(SyncOverlap::Clock::now() - std::chrono::seconds{10}, std::int64_t{100} << 30);  // not blocked
     CHECK_FALSE(overlap.is_paused());
-    overlap.end_write(SyncOverlap::Clock::now() - std::chrono::seconds{10});
+    overlap.end_write(SyncOverlap::Clock::now() - std::chrono::seconds{10}, 100);
     CHECK(overlap.is_paused());
     CHECK(overlap.is_allowed());
     overlap.request();
