@@ -310,8 +310,7 @@ def test_strong_waits_for_the_local_fsync_and_then_for_the_quorum(start):
                 send(c, parent(), ["CONSISTENCY", "STRONG", "INCR", "key"])
                 wait_until_executed(primary, "incr")
                 inject_delay()
-            with primary.client() as other:
-                assert other.pipeline([["SET", "other", 1], ["WAITAOF", 1, 0, 0]])[1][0] == 1
+            wait_for(lambda: primary.info("persistence")["aof_pending_bio_fsync"] == "0", 30)
             inject_delay()
         assert [c.read(), c.read()] == ["OK", 2]
     usec = children(primary)[1].usec
