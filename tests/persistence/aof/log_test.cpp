@@ -304,7 +304,7 @@ TEST_CASE_METHOD(OnEverysec, "log: a write waits for a frequent sync only once t
     life.set("c", "3");
     life.turn(100);
     CHECK(life.log.buffer_bytes() > 0);
-    life.helper.run_all();
+    life.helper.run_one();
     CHECK(life.log.durable_offset() == covered);
 }
 
