@@ -240,6 +240,7 @@ class BindAddresses final : public Kind {
     [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const override {
         std::vector<std::string> out;
         for (const std::string& address : settings.network.bind) out.push_back(file_word(address));
+        if (out.size() == 1) return {file_word(out[0])};  // a single argument is split once more when it is read
         return {or_empty_quotes(joined(out, " "))};
     }
 };
