@@ -27,7 +27,7 @@ def client_info(g):
 
 
 def unknown(g):
-    name = g.choice([b"NOSUCH", b"", b" ", b"get\x00", b"g", b"GETT", b"\xff\xfe", b"a\r\nb", b"x" * 300, b"get ", b"'quoted'", b"foo|bar", b"client|id"])
+    name = g.choice([b"NOSUCH", b"", b" ", b"ge\x00t", b"g", b"GETT", b"\xff\xfe", b"a\r\nb", b"x" * 300, b"get ", b"'quoted'", b"foo|bar", b"client|id"])
     return [name] + [g.choice([b"", b"a", b"a b", b"'", b"\r\n", b"y" * 100, b"\x00", b"z" * 200]) for _ in range(g.rng.randint(0, 6))]
 
 
