@@ -8,7 +8,9 @@ import * as format from "./format.js";
 import {Table} from "./table.js";
 
 const MAX_NAME_LENGTH = 40;
-const SERIES = {execution: 1, fsync: 2, aof_write: 2, cold_value: 2, database: 3, write_through: 3, quorum: 4, queue: 6};
+const SERIES = {
+  execution: 1, fsync: 2, aof_write: 2, cold_value: 2, database: 3, write_through: 3, quorum: 4, queue: 6,
+};
 const OTHER_SERIES = 5;
 
 const color = phase => phase.is_idle ? "idle" : `series-${SERIES[phase.name] || OTHER_SERIES}`;
