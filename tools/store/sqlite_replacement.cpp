@@ -63,9 +63,13 @@ ReplacementWatch::ReplacementWatch(sqlite3_stmt* statement) : statement_(stateme
 
 ReplacementWatch::~ReplacementWatch() { sqlite3_preupdate_hook(sqlite3_db_handle(statement_), nullptr, nullptr); }
 
-// The conflicting rows are deleted before the new one is written.
+// The conflicting rows are deleted before the new one is written. That runs foreign key actions, but no DELETE triggers.
 void ReplacementWatch::on_change(sqlite3* db, int operation, Bytes table) {
-    if ((operation != SQLITE_DELETE && deletions_ == 0) || sqlite3_preupdate_depth(db) != 0) return;
+    if (operation != SQLITE_DELETE && deletions_ == 0) return;
+    if (sqlite3_preupdate_depth(db) != 0) {
+        if (deletions_ != 0 && !has_replaced_ && cascaded_table_.empty()) cascaded_table_ = table;
+        return;
+    }
     const Bytes sql = sqlite3_sql(statement_);
     if (equal_nocase(sql.substr(0, 6), "delete")) return;
     // The shadow tables of a virtual table, such as a full-text index, also have depth 0.
@@ -94,6 +98,9 @@ Status ReplacementWatch::check(const SqliteConnection& db, const RowLayout& layo
     const std::string key_column = unquote_name(Statement{layout.sql}.key_column());
     bool is_identified = false;
     Status result;
+    if (!cascaded_table_.empty())
+        result = Error{fmt::format("REPLACE would run an ON DELETE action on '{}'; save with ON CONFLICT DO UPDATE",
+                                   cascaded_table_)};
     for (std::size_t i = 0; i < table.columns.size(); ++i) {
         const TableColumn& column = table.columns[i];
         const bool is_named = named.empty() || !find_name(named, column.name).empty();

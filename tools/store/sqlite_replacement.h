@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Notices when a constraint with ON CONFLICT REPLACE makes a save delete another key's row, or reset columns of its own.
-// SQLite does not count the deleted row as changed. OR ABORT in the statement would prevent the deletion, but also
-// override the conflict clauses in the database's triggers.
+// Notices when a constraint with ON CONFLICT REPLACE makes a save delete another key's row, reset columns of its own,
+// or run ON DELETE actions. SQLite does not count the deleted row as changed. OR ABORT in the statement would prevent the
+// deletion, but also override the conflict clauses in the database's triggers.
 #pragma once
 
 #include "tools/store/row_layout.h"
@@ -10,7 +10,7 @@
 
 namespace keel::connector {
 
-// Watches one execution of a statement, but not its triggers and cascades.
+// Watches one execution of a statement, but not its triggers.
 class ReplacementWatch {
   public:
     // False if neither the store's statements nor the present schema can replace a row.
@@ -32,7 +32,8 @@ class ReplacementWatch {
     sqlite3_stmt* statement_;
     std::string table_;
     std::size_t deletions_ = 0;
-    bool has_replaced_ = false;  // a row was written after a deletion
+    bool has_replaced_ = false;   // a row was written after a deletion
+    std::string cascaded_table_;  // changed by a foreign key between those two
     Values deleted_;
     Values inserted_;  // empty after an UPDATE
 };
