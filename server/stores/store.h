@@ -77,6 +77,7 @@ struct Store {
     const std::unique_ptr<Writes> writes;  // null under read-through
     std::set<std::uint64_t> connectors;    // the sessions that have asked for jobs
     std::uint64_t first_connector = 0;     // earlier sessions may have read another `timeout`
+    std::int64_t schema = 0;               // the last one that a connector reported, kept for its successor
     std::int64_t next_uncached_warning_us = 0;
     bool is_reported_down = false;
     bool has_warned_of_whole_rows = false;

@@ -34,7 +34,7 @@ Status StoreCommands::describe(Context& cx) {
     KEEL_TRY(const stores::Store* const store, find(cx));
     const StoreSettings& settings = store->settings;
     Reply& out = cx.reply();
-    out.map(7);
+    out.map(8);
     for (const Bytes word : std::initializer_list<Bytes>{"prefix", settings.prefix, "mode", settings.mode_name(),
                                                          "type", settings.type_name()})
         out.bulk(word);
@@ -46,15 +46,18 @@ Status StoreCommands::describe(Context& cx) {
     out.integer(stores::kConnectorProtocol);
     out.bulk("traces");
     out.integer(1);
+    out.bulk("schema");
+    out.integer(store->schema);
     return {};
 }
 
-// STORE NEXT name [COUNT count] [BLOCK milliseconds] [CHANGES] [TRACES]
+// STORE NEXT name [COUNT count] [BLOCK milliseconds] [CHANGES] [TRACES] [SCHEMA digest]
 Status StoreCommands::next(Context& cx) {
     KEEL_TRY(stores::Store* const store, find(cx));
     std::int64_t count = 1;
     std::optional<std::int64_t> block_ms;
     stores::JobFormat format;
+    std::int64_t schema = store->schema;
     while (cx.args.more()) {
         if (cx.args.accept_with_value("COUNT"))
             count = cx.args.next<std::int64_t>();
@@ -64,6 +67,8 @@ Status StoreCommands::next(Context& cx) {
             format.has_changes = true;
         else if (cx.args.accept("TRACES"))
             format.has_traces = true;
+        else if (cx.args.accept_with_value("SCHEMA"))
+            schema = cx.args.next<std::int64_t>();
         else
             return errors::kSyntax;
         KEEL_TRY(cx.args.checked());
@@ -77,6 +82,7 @@ Status StoreCommands::next(Context& cx) {
         return stores::kStoreChanged;
     }
     store->connectors.insert(session.id);
+    store->schema = schema;
     const auto take = [store, count, format, id = session.id](Reply& out) {
         stores::reply_jobs(out, *store, id, static_cast<std::size_t>(count), format);
     };
@@ -195,7 +201,8 @@ std::span<const CommandSpec> StoreCommands::rows() {
          .since = "0.1.0",
          .complexity = "O(N) where N is the number of jobs",
          .summary = "Gives a connector the next keys to load or save. Can block until there is one.",
-         .syntax = "name [COUNT count:integer] [BLOCK milliseconds:integer] [CHANGES] [TRACES]"},
+         .syntax =
+             "name [COUNT count:integer] [BLOCK milliseconds:integer] [CHANGES] [TRACES] [SCHEMA digest:integer]"},
         {.name = "retry",
          .run = method<&StoreCommands::retry>,
          .arity = at_least(3),

@@ -92,7 +92,7 @@ def test_the_setting_survives_config_rewrite(start):
     with server.restart().client() as c, server.client(resp=3) as c3:
         assert config_get(c, "backing-store") == before
         described = {b"prefix": b"a \xff", b"mode": b"read-through", b"type": b"hash", b"db": 1, b"timeout": 9, b"protocol": 2,
-                     b"traces": 1}
+                     b"traces": 1, b"schema": 0}
         assert c3("STORE", "DESCRIBE", "B-2_") == described
         assert c("STORE", "DESCRIBE", "B-2_") == [word for pair in described.items() for word in pair]
 

@@ -557,3 +557,30 @@ def test_a_constraint_that_replaces_is_noticed_after_a_schema_change(database, s
 def test_replace_of_all_columns_renews_a_hidden_row(database, jobs_for):
     jobs = jobs_for(load="SELECT name FROM users WHERE id = $key AND visits > 100", save="REPLACE INTO users VALUES ($key, $name, 200)")
     assert jobs.save({7: ["name", "x"]}) == "SAVED" and database.users()[7] == {b"name": b"x", b"visits": b"200"}
+
+
+@only("sqlite")
+@pytest.mark.parametrize("action", ["CASCADE", "SET NULL"])
+def test_an_insert_that_replaces_its_row_runs_no_delete_action(database, store, action):
+    for sql in ("CREATE TABLE t (id integer PRIMARY KEY ON CONFLICT REPLACE, value text)", "INSERT INTO t VALUES (1, 'a'), (2, 'b')",
+                f"CREATE TABLE child (parent integer REFERENCES t ON DELETE {action})", "INSERT INTO child VALUES (1)",
+                "CREATE TRIGGER note AFTER INSERT ON t BEGIN INSERT INTO child VALUES (new.id); END"):
+        database.sql(sql)
+    c, _ = store(None, "write-through", **{**statements_for("value"), "save": "INSERT INTO t VALUES ($key, $value)"})
+    assert_rejected(c("SET", "u:1", "x"), "ON DELETE action on 'child'")
+    assert c("SET", "u:2", "x") == "OK" and database.sql("SELECT * FROM child") == [(1,), (2,)]
+    assert c("DEL", "u:1") == 1 and database.sql("SELECT * FROM child WHERE parent = 1") == []
+
+
+@sql_databases
+def test_a_column_is_renamed_while_the_connector_is_down(database, store):
+    c, connector = store("users")
+    assert c("HGET", "u:7", "visits") == b"7"
+    connector.kill()
+    connector.start()
+    assert c("EXISTS", "u:1") == 1 and c("KEYS", "u:7") == [b"u:7"] and "stale" not in connector.log()
+    connector.kill()
+    database.sql("ALTER TABLE users RENAME COLUMN visits TO views")
+    connector.start()
+    assert c("EXISTS", "u:2") == 1  # waits for the connector
+    assert c("HINCRBY", "u:7", "views", 1) == 8 and "the columns have changed" in connector.log()

@@ -93,6 +93,8 @@ Result<StoreDescription> ServerLink::describe() {
     if (!is_writable && mode != "read-through") return Error{"the store has an unknown mode; upgrade keel-store"};
     asks_for_changes_ = is_writable && client::field(reply, "protocol").integer >= 2;
     asks_for_traces_ = client::field(reply, "traces").integer >= 1;
+    if (const ReplyValue& kept = client::field(reply, "schema"); kept.kind == ReplyValue::Kind::integer)
+        schema_ = kept.integer;
     return StoreDescription{.prefix = client::field(reply, "prefix").text,
                             .is_hash = client::field(reply, "type").text == "hash",
                             .timeout_ms = client::field(reply, "timeout").integer,
@@ -100,10 +102,15 @@ Result<StoreDescription> ServerLink::describe() {
                             .sends_changes = asks_for_changes_};
 }
 
-Result<Jobs> ServerLink::next_jobs() {
+Result<Jobs> ServerLink::next_jobs(std::int64_t schema) {
     std::vector<Bytes> command{"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000", "CHANGES"};
     if (!asks_for_changes_) command.pop_back();
     if (asks_for_traces_) command.emplace_back("TRACES");
+    std::string digest;
+    if (schema_ && std::exchange(*schema_, schema) != schema) {
+        digest = std::to_string(schema);
+        command.insert(command.end(), {"SCHEMA", digest});
+    }
     KEEL_TRY(send(command));
     Jobs jobs;
     if (const Status received = jobs.reply.receive(*connection_); !received)

@@ -11,6 +11,9 @@ namespace {
 
 constexpr std::int64_t kTableCheckIntervalMs = 900;  // less than an idle STORE NEXT takes
 
+// Never 0. If another build computes another digest, that costs one invalidation.
+std::int64_t schema_digest(Bytes signature) { return static_cast<std::int64_t>(std::hash<Bytes>{}(signature) | 1U); }
+
 class Worker {
   public:
     Worker(const Endpoint& server, RunningStore& store, std::uint64_t number, std::stop_token stop)
@@ -39,6 +42,7 @@ class Worker {
         KEEL_TRY(description_, link.describe());
         server_health_.up();
         follow_reload();
+        if (schema_ == 0) schema_ = link.schema();  // the columns may have changed while no connector ran
         if (description_.is_writable && description_.is_hash && !description_.sends_changes && number_ == 1)
             log_warning(
                 "Store '{}': the server does not say which fields have changed, so whole rows are saved. "
@@ -46,7 +50,8 @@ class Worker {
                 version_->config.name);
         record(connect());
         while (!stop_.stop_requested()) {
-            KEEL_TRY(const Jobs jobs, link.next_jobs());
+            KEEL_TRY(invalidate_if_stale(link));  // before the server records a new schema
+            KEEL_TRY(const Jobs jobs, link.next_jobs(schema_));
             if (follow_reload() && jobs.ids.empty()) record(connect());
             if (!jobs.ids.empty()) answer(jobs, link);
             for (const auto& [id, job] : jobs.writes) {
@@ -59,8 +64,8 @@ class Worker {
                 return invalidated;
             }
             watch_table();
-            KEEL_TRY(invalidate_if_stale(link));
         }
+        KEEL_TRY(invalidate_if_stale(link));
         KEEL_TRY(link.describe());  // the server has then read the last results
         return {};
     }
@@ -69,7 +74,7 @@ class Worker {
         auto latest = store_.version();
         if (latest == version_) return false;
         backend_.reset();
-        signature_.clear();
+        schema_ = 0;
         version_ = std::move(latest);
         return true;
     }
@@ -84,13 +89,13 @@ class Worker {
 
     // Each worker reports a change, because it may have loaded rows with the old columns until now.
     void note_columns() {
-        const Bytes signature = backend_->signature();
-        if (signature == signature_) return;
-        if (!signature_.empty()) {
+        const std::int64_t schema = schema_digest(backend_->signature());
+        if (schema == schema_) return;
+        if (schema_ != 0) {
             version_->writer.forget_schema();  // its statements may still be valid, but use another key
             store_.staleness().set("the columns have changed");
         }
-        signature_ = signature;
+        schema_ = schema;
     }
 
     Status invalidate_if_stale(ServerLink& link) {
@@ -155,7 +160,7 @@ class Worker {
     std::stop_token stop_;
     StoreDescription description_;
     BackendPtr backend_;
-    std::string signature_;
+    std::int64_t schema_ = 0;  // a digest; 0 if unknown
     Deadline next_table_check_{kTableCheckIntervalMs};
     Health server_health_;
     Health database_health_;
