@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "conf/settings/memory.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
 #include "protocol/resp/errors.h"
 
@@ -98,11 +99,26 @@ Result<bool> apply_write_result(StoreWriter& writer, const JobResult& result, st
     return true;
 }
 
+// Null unless the key's namespace has its own maxmemory.
+const Namespace* limited_namespace_of(const Store& store, Bytes key) {
+    const Namespace* const space = store.deps.keyspace.named_namespace(store.settings.db, key);
+    return space != nullptr && space->settings().max_bytes != 0 ? space : nullptr;
+}
+
+// A full namespace without other victims would evict the row at once, so each read would add an entry to its feed.
+Status admit_row(const Store& store, Bytes key) {
+    const Namespace* const space = limited_namespace_of(store, key);
+    if (space != nullptr && space->is_over_limit() && space->candidates().empty())
+        return Error{fmt::format("OOM namespace '{}' is over its maxmemory", space->settings().name)};
+    return store.deps.admit_write();
+}
+
 // Returns the copy for the waiting requests. A row that is cached needs one only if it can be evicted.
 Result<LoadedRows::RowPtr> keep_row(Store& store, Bytes key, std::span<const Bytes> row, const Status& admitted) {
     if (admitted) {
         KEEL_TRY(store.cache.put(key, row));
-        if (store.deps.settings.memory.max_bytes == 0) return LoadedRows::RowPtr{};
+        if (store.deps.settings.memory.max_bytes == 0 && limited_namespace_of(store, key) == nullptr)
+            return LoadedRows::RowPtr{};
     } else {
         KEEL_TRY(store.cache.check_row(row));
         store.cache.drop(key);
@@ -134,7 +150,7 @@ Result<bool> store_loaded_row(Store& store, std::uint64_t job, Bytes key, const 
         store.loads.finish(job, {});
         return true;
     }
-    const Status admitted = store.deps.admit_write();
+    const Status admitted = admit_row(store, key);
     const Result<LoadedRows::RowPtr> row = keep_row(store, store.deps.effects.keep(key), result.words, admitted);
     if (!row) return fail(row.error());
     const bool is_used = admitted || *row != nullptr;

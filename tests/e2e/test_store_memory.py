@@ -118,6 +118,19 @@ def test_a_row_that_alone_exceeds_the_limit_is_read_with_one_query(start):
     assert store("GET", "s:1") == store.rows["s:1"] and store.database.loads == ["s:1"]
 
 
+def test_rows_that_exceed_their_namespace_are_read_with_one_query_each(start):
+    store = start_reader(start, {"namespace": "rows s: maxmemory 100kb"})
+    store.rows.update({f"s:{i}": b"v" * 60_000 for i in range(8)})
+    assert store("MGET", *store.rows) == list(store.rows.values()) and len(store.database.loads) == 8
+
+
+def test_reads_do_not_grow_the_feed_of_a_full_namespace(start):
+    store = start_reader(start, {"namespace": "rows s feed changes"})
+    store.rows.update({f"s:{i}": b"v" for i in range(8)})
+    assert store("SET", "spare", "v" * 200_000) == store("NAMESPACE", "SET", "rows", "maxmemory", "100kb") == "OK"
+    assert all(store("GET", key) == b"v" for key in store.rows) and store("XLEN", "changes") == 1
+
+
 def test_an_uncached_row_is_not_served_after_its_invalidation(start):
     store = start_reader(start)
     store.rows.update({"s:1": b"old", "s:2": b"b"})
