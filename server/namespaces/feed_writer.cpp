@@ -11,6 +11,7 @@
 #include "datatypes/stream/lookup.h"
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
+#include "server/core/invalidated_event.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
 #include "server/session/call.h"
@@ -26,6 +27,13 @@ constexpr std::size_t kXaddValueAt = 7;
 
 bool is_feed_event(const Event& event) {
     return (event.kind & kNotifyAll) != 0 || (event.kind == NotifyFlag{} && !event.name.empty());
+}
+
+// Whether the first change is the `del` of a row that its backing store still has.
+bool is_dropped_copy(std::span<const Change> changes) {
+    return changes.size() > 1 && changes[1].event.name == kInvalidatedEvent.name &&
+           changes[0].event.name == events::kDel.name && changes[0].db == changes[1].db &&
+           changes[0].key == changes[1].key;
 }
 
 // CLUSTER FLUSHSLOT and TRIMSLOTS, which delete the feeds of their slots too.
@@ -63,7 +71,7 @@ void FeedWriter::keep_last_value(const Database& db, const Entry& entry) {
 void FeedWriter::find_events() {
     const std::span<const Change> changes = deps_.effects.changes();
     for (std::size_t i = 0; i < changes.size(); ++i) {
-        if (!is_feed_event(changes[i].event)) continue;
+        if (!is_feed_event(changes[i].event) || is_dropped_copy(changes.subspan(i))) continue;
         if (const NamespaceSettings* const space = namespace_of(deps_.keyspace.db(changes[i].db), changes[i].key))
             found_.push_back({i, space});
     }

@@ -12,6 +12,7 @@
 #include "datatypes/string/string_value.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
+#include "server/core/invalidated_event.h"
 #include "server/replication/replicator.h"
 #include "server/storage/command_stream.h"
 #include "server/stores/delete_marker.h"
@@ -209,12 +210,14 @@ void PendingRows::mark_saved(Bytes key, UnixMs stale_at) {
 void PendingRows::discard(Bytes key) {
     if (db().is_hidden(key)) return;
     const Key name{key};
-    if (const Entry* const entry = find(name)) {
-        db().erase(name, entry, true);
-        deps_.effects.changed(settings_.db, deps_.effects.keep(key), events::kDel);
-    } else {
-        deps_.effects.changed(settings_.db, deps_.effects.keep(key), events::kNone);
-    }
+    const Entry* const entry = find(name);
+    const bool has_value = entry != nullptr;
+    const Bytes kept = deps_.effects.keep(key);
+    if (has_value) db().erase(name, entry, true);
+    deps_.effects.changed(settings_.db, kept, has_value ? events::kDel : events::kNone);
+    // No consumer reads the feed of another shard's slot.
+    if (has_value || slots_.of(key) != SlotState::foreign)
+        deps_.effects.happened(settings_.db, kept, kInvalidatedEvent);
     remove_marker(key);
     deps_.effects.replicate_as(settings_.db, {"UNLINK", key});
     if (settings_.holds_hashes) remove_change_marker(key);

@@ -13,6 +13,7 @@
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
+#include "server/core/invalidated_event.h"
 #include "server/stores/delete_marker.h"
 
 namespace keel::stores {
@@ -193,6 +194,7 @@ bool RowCache::drop(Bytes key) {
     if (entry == nullptr || !entry->has_deadline() || db().is_hidden(key)) return false;
     db().erase(name, entry, true);
     deps_.effects.changed(settings_.db, key, events::kDel);
+    deps_.effects.happened(settings_.db, key, kInvalidatedEvent);
     deps_.effects.replicate_as(settings_.db, {"UNLINK", key});
     return true;
 }

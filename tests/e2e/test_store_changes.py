@@ -442,3 +442,18 @@ def test_the_journal_is_bounded(start):
         for _ in range(10):
             c.pipeline([["SET", "s:1", "x" * 1000]] * 1000)
     assert int(store.server.info()["used_memory"]) - before < 5_000_000
+
+
+@both_modes
+def test_a_feed_distinguishes_dropped_writes_and_copies_from_deleted_rows(start, mode):
+    store = start_store(start, mode, config={"namespace": "rows s: feed changes"})
+    store.rows.update({"s:1": b"a", "s:2": b"b"})
+    store.database.is_valid = lambda rows: "s:1" in rows
+    for request in (["SET", "s:1", BAD], ["DEL", "s:1"]):
+        store(*request)
+        if mode == BEHIND:
+            assert store.sync() == 1
+            wait_for(lambda: store("STORE", "DISCARD", "s", "s:1") == 1)
+    assert store("GET", "s:2") == b"b" and store.invalidate("s:2") == store("DEL", "s:2") == 1 and store.sync() == 0
+    assert [b" ".join(entry[1::2]) for _, entry in store("XRANGE", "changes", "-", "+")] == [
+        b"set s:1", b"invalidated s:1", b"del s:1", b"invalidated s:1", b"invalidated s:2", b"del s:2"]
