@@ -3,6 +3,7 @@
 // zstd for frames and spilled chunks, with a checksum. Any thread may call these.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "protocol/base/result.h"
@@ -13,5 +14,7 @@ namespace keel::sites {
 // Of one result of compress(), or of several in a row.
 // Allocates in proportion to the actual content, not to the size that the input declares.
 [[nodiscard]] Result<std::string> decompress(Bytes compressed);
+// The size of the result of decompress(), from the headers alone.
+[[nodiscard]] Result<std::uint64_t> declared_bytes(Bytes compressed);
 
 }  // namespace keel::sites

@@ -237,6 +237,10 @@ Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limi
         KEEL_TRY(site.merge(record, data, limits.now_ms));
     }
     offset_ += record.bytes.size();
+    if (!has_records()) {
+        clear_buffer(frame_);
+        offset_ = 0;
+    }
     return is_new ? Step::merged : Step::duplicate;
 }
 

@@ -94,6 +94,7 @@ class Receiver {
     // Fills `keys` with the first key of each of the next records, and returns the part that it has filled.
     [[nodiscard]] std::span<const Bytes> peek_keys(std::span<Bytes> keys) const;
     Result<Step> step(Site& site, Data& data, const Limits& limits, Prepare prepare);
+    [[nodiscard]] std::size_t memory_bytes() const { return frame_.capacity(); }
     // From the last valid frame.
     [[nodiscard]] const Greeting& sender() const { return sender_; }
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/copy_loader.h"
 
-#include "replication/sites/compression.h"
 #include "server/memory/limit.h"
 #include "server/sites/copy_writer.h"
+#include "server/sites/peer_connection.h"
 
 namespace keel::sites {
 
@@ -36,7 +36,7 @@ CopyLoader::CopyLoader(const Dependencies& deps, LocalSite& site, SharedData& da
     : deps_(deps), site_(site), data_(data), parser_({.max_bulk_bytes = std::size_t{1} << 62}) {}
 
 Status CopyLoader::add_frame(Bytes compressed) {
-    KEEL_TRY(const std::string frame, decompress(compressed));
+    KEEL_TRY(const std::string frame, decompress_frame(deps_.settings, compressed));
     input_.erase(0, std::exchange(parsed_bytes_, 0));
     if (input_.empty()) clear_buffer(input_);
     input_ += frame;

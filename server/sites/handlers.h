@@ -33,6 +33,7 @@ Status site_join(SiteService& service, Context& cx);
 
 // sponsor_commands.cpp
 Status sitelink_group(SiteService& service, Context& cx);
+Status sitelink_size(SiteService& service, Context& cx);
 Status sitelink_admit(SiteService& service, Context& cx);
 Status sitelink_copy(SiteService& service, Context& cx);
 

@@ -4,7 +4,6 @@
 #include <fmt/core.h>
 
 #include "protocol/base/log.h"
-#include "replication/sites/compression.h"
 #include "server/core/scheduler.h"
 
 namespace keel::sites {
@@ -45,7 +44,7 @@ void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t 
 
 Status InboundLink::take_frame(const Site& site, Bytes compressed) {
     received_bytes_ += compressed.size();
-    KEEL_TRY(std::string frame, decompress(compressed));
+    KEEL_TRY(std::string frame, decompress_frame(deps_.settings, compressed));
     KEEL_TRY(receiver_->take_frame(site, std::move(frame)));
     sender_ = receiver_->sender();
     // The record that has stopped the link may follow in a later frame.
@@ -105,6 +104,12 @@ void InboundLink::set_state(LinkState state, std::string cause) {
     cause_ = std::move(cause);
     if (state == LinkState::up) return log_notice("The link from site '{}' is up", peer_.name);
     log_warning("The link from site '{}' is {}: {}", peer_.name, state == LinkState::down ? "down" : "stopped", cause_);
+}
+
+std::uint64_t InboundLink::buffer_bytes() const {
+    std::uint64_t bytes = receiver_ ? receiver_->memory_bytes() : 0;
+    for (const Candidate& server : servers_) bytes += server.connection ? server.connection->buffer_bytes() : 0;
+    return bytes;
 }
 
 std::int64_t InboundLink::next_work_us(std::int64_t now_us) const {

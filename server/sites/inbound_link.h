@@ -39,6 +39,7 @@ class InboundLink {
     // From the last frame, also of an earlier connection.
     [[nodiscard]] const Greeting& sender() const { return sender_; }
     [[nodiscard]] std::uint64_t received_bytes() const { return received_bytes_; }
+    [[nodiscard]] std::uint64_t buffer_bytes() const;
 
   private:
     struct Candidate {

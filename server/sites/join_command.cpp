@@ -6,6 +6,9 @@
 //     SITELINK GROUP                SITELINK ADMIT   |                SITELINK COPY
 //                                                    `─ the state is `joining` from here to the end of the copy
 //
+// With `maxmemory`, measure_local_keys and check_size (SITELINK SIZE) precede check_keys. A copy that cannot fit would
+// otherwise fail only after the deletion, and after the eviction of all local keys.
+//
 // The copy is requested after the deletion, so that the sponsor's snapshot does not wait for it.
 //
 // Invariants:
@@ -13,6 +16,8 @@
 //   2. A `joining` site has written no record. So a repeated join can keep its id.
 #include <fmt/core.h>
 
+#include "conf/settings/memory.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/core/role.h"
@@ -49,6 +54,8 @@ class Joiner final : public SiteTask {
 
     Result<Progress> run_stage(std::int64_t now_us);
     Result<Progress> find_sponsor(std::int64_t now_us);
+    Result<Progress> measure_local_keys(std::int64_t now_us);
+    Result<Progress> check_size(std::int64_t now_us);
     Result<Progress> check_keys(std::int64_t now_us);
     Result<Progress> await_admission(std::int64_t now_us);
     Result<Progress> delete_keys(std::int64_t now_us);
@@ -57,6 +64,7 @@ class Joiner final : public SiteTask {
 
     Progress enter(Stage stage);
     [[nodiscard]] SiteId choose_id(const Group& group) const;
+    [[nodiscard]] bool must_stay_in_memory(const Entry& entry) const;
     bool scan_old_keys();
     [[nodiscard]] bool is_joining() const { return site_.get() != nullptr && site_->is_joining(); }
 
@@ -70,6 +78,8 @@ class Joiner final : public SiteTask {
     Stage stage_ = &Joiner::find_sponsor;
     SharedKeys shared_;
     SiteId id_ = 0;
+    int measured_db_ = 0;
+    std::uint64_t local_bytes_ = 0;        // of the keys that must stay in memory
     std::optional<std::uint64_t> cursor_;  // none at the end of a scan
     std::vector<std::string> old_keys_;    // from the last step of the scan
     std::int64_t writable_us_;             // when the server could last write
@@ -111,6 +121,40 @@ Result<Progress> Joiner::find_sponsor(std::int64_t now_us) {
     KEEL_TRY(check_shareable(deps_, shared_));
     id_ = choose_id(*group);
     if (is_joining() && site_->group().prefixes() == shared_.prefixes) may_discard_ = true;  // an incomplete copy
+    return enter(deps_.settings.memory.max_bytes != 0 ? &Joiner::measure_local_keys : &Joiner::check_keys);
+}
+
+bool Joiner::must_stay_in_memory(const Entry& entry) const {
+    if (entry.has_deadline() || shared_.contains(measured_db_, entry.key())) return false;
+    const Namespace* const space = deps_.keyspace.named_namespace(measured_db_, entry.key());
+    return evictable_keys(space != nullptr ? space->policy() : deps_.settings.memory.policy) != EvictableKeys::all;
+}
+
+// A lower bound. With a tier, any local value may leave memory.
+Result<Progress> Joiner::measure_local_keys(std::int64_t now_us) {
+    if (measured_db_ == deps_.keyspace.count() || deps_.keyspace.cold_store != nullptr) {
+        sponsor_.send({"SITELINK", "SIZE"}, now_us);
+        return enter(&Joiner::check_size);
+    }
+    cursor_ = deps_.keyspace.db(measured_db_).scan(KeyScope::stored, *cursor_, [this](const Entry& entry) {
+        if (must_stay_in_memory(entry)) local_bytes_ += charge_of(entry);
+    });
+    if (*cursor_ == 0) ++measured_db_;
+    return Progress::continues;
+}
+
+Result<Progress> Joiner::check_size(std::int64_t now_us) {
+    KEEL_TRY(const std::string reply, sponsor_.receive(now_us));
+    if (reply.empty()) return Progress::waits;
+    const std::int64_t shared_bytes = parse_integer(reply).value_or(-1);
+    if (shared_bytes < 0) return Error{fmt::format("site '{}' has sent an invalid size", sponsor_.name())};
+    const std::uint64_t max_bytes = deps_.settings.memory.max_bytes;
+    if (max_bytes != 0 && static_cast<std::uint64_t>(shared_bytes) + local_bytes_ > max_bytes) {
+        return Error{
+            fmt::format("the shared keys take {} bytes, and local keys that cannot be evicted take {}. "
+                        "Raise maxmemory, and repeat SITE JOIN",
+                        shared_bytes, local_bytes_)};
+    }
     return enter(&Joiner::check_keys);
 }
 

@@ -51,6 +51,16 @@ std::uint64_t JournalSpill::excess_bytes() const {
     return bytes - std::min(bytes, std::max<std::uint64_t>(limit, Journal::kChunkBytes));
 }
 
+std::uint64_t JournalSpill::pending_bytes() const {
+    return write_error_.empty() ? std::min(excess_bytes(), deps_.settings.memory.max_bytes) : 0;
+}
+
+// The output of the compression, and the chunks that the journal has dropped meanwhile.
+std::uint64_t JournalSpill::buffer_bytes() const {
+    if (largest_chunk_bytes_ == 0) return 0;
+    return largest_chunk_bytes_ + std::clamp(site_->journal().begin(), batch_begin_, batch_end_) - batch_begin_;
+}
+
 bool JournalSpill::is_behind() const {
     constexpr std::uint64_t kMinMarginBytes = std::uint64_t{1} << 20;
     if (excess_bytes() <= std::max(kMinMarginBytes, deps_.settings.sites.journal_memory_bytes)) return false;
@@ -75,6 +85,10 @@ void JournalSpill::spill_excess() {
     if (next.chunks.empty()) return;
     next.status = start_thread();
     if (!next.status) return finish_batch(std::move(next));
+    batch_begin_ = next.chunks.front().begin;
+    batch_end_ = next.chunks.back().end;
+    for (const Chunk& chunk : next.chunks)
+        largest_chunk_bytes_ = std::max(largest_chunk_bytes_, chunk.end - chunk.begin);
     is_writing_ = true;
     thread_->submit(
         [&files = files_, directory = deps_.settings.process.directory, batch = std::move(next)]() mutable {
@@ -116,6 +130,7 @@ Status JournalSpill::start_thread() {
 void JournalSpill::finish_batch(Batch batch) {
     constexpr std::int64_t kRetryUs = 250'000;
     is_writing_ = false;
+    largest_chunk_bytes_ = 0;
     for (Chunk& written : batch.chunks) {
         const Chunk* const chunk = site_.get() == nullptr ? nullptr : site_->journal().chunk_at(written.begin);
         // Other bytes mean that the chunk was dropped, or the Site replaced.

@@ -41,6 +41,10 @@ class JournalSpill {
     // `done` gets the compressed chunk later, on the event loop.
     void read(std::shared_ptr<const SpilledChunk> chunk, std::function<void(Result<std::string>&&)> done);
 
+    // Of the records that are about to move to disk. At most `maxmemory`, because the disk may hang.
+    [[nodiscard]] std::uint64_t pending_bytes() const;
+    // An upper estimate of the thread's memory for the current batch, apart from the journal.
+    [[nodiscard]] std::uint64_t buffer_bytes() const;
     [[nodiscard]] std::uint64_t disk_bytes() const { return files_.disk_bytes(); }
     // Why chunks cannot be written now; empty if they can.
     [[nodiscard]] Bytes last_error() const { return write_error_; }
@@ -70,6 +74,9 @@ class JournalSpill {
     const LocalSite& site_;
     SpillFiles files_;
     bool is_writing_ = false;
+    std::uint64_t batch_begin_ = 0;  // in the journal
+    std::uint64_t batch_end_ = 0;
+    std::uint64_t largest_chunk_bytes_ = 0;  // of the batch; 0 without one
     std::int64_t retry_us_ = 0;
     std::string write_error_;
     std::string logged_read_error_;

@@ -21,6 +21,11 @@ Session* OutboundLink::session() const {
     return session == nullptr || session->close_after_reply ? nullptr : session;
 }
 
+std::uint64_t OutboundLink::buffer_bytes() const {
+    const Session* const client = session();
+    return read_ahead_.memory_bytes() + (client != nullptr ? client->output.memory_bytes() : 0);
+}
+
 std::int64_t OutboundLink::next_work_us(const JournalMark& durable, std::int64_t now_us) const {
     constexpr std::size_t kMaxUnsentBytes = std::size_t{256} << 10;
     const Session* const client = session();

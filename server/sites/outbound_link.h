@@ -25,6 +25,7 @@ class OutboundLink {
     // Null once the connection has ended.
     [[nodiscard]] Session* session() const;
     [[nodiscard]] const Greeting& receiver() const { return receiver_; }
+    [[nodiscard]] std::uint64_t buffer_bytes() const;
     void skip(const VersionVector& known) { sender_.skip(known); }
 
     [[nodiscard]] std::int64_t next_work_us(const JournalMark& durable, std::int64_t now_us) const;

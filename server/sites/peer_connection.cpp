@@ -1,16 +1,30 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/peer_connection.h"
 
+#include <fmt/core.h>
+
 #include <limits>
 
+#include "conf/settings/clients.h"
 #include "protocol/base/single_line.h"
 #include "protocol/resp/request_writer.h"
+#include "replication/sites/compression.h"
 #include "server/net/dialer.h"
 
 namespace keel::sites {
 
 namespace {
 constexpr std::size_t kMaxUnreadBytes = std::size_t{1} << 20;
+}
+
+// The other site may have the default limit. A record can be larger than its request, as each change carries the TTL.
+Result<std::string> decompress_frame(const SettingsView& settings, Bytes compressed) {
+    constexpr std::uint64_t kDefaultRequestBytes = std::uint64_t{1} << 30;
+    const std::uint64_t max_request_bytes = std::max(kDefaultRequestBytes, settings.clients.query_buffer_limit_bytes);
+    KEEL_TRY(const std::uint64_t bytes, declared_bytes(compressed));
+    if (bytes / 2 <= max_request_bytes) return decompress(compressed);
+    return Error{fmt::format("a message of {} bytes exceeds twice the client-query-buffer-limit of site '{}'", bytes,
+                             settings.sites.name)};
 }
 
 PeerConnection::PeerConnection(const Dependencies& deps, const SitePeer::Address& address)
@@ -44,12 +58,14 @@ Result<std::optional<std::string>> PeerConnection::receive(std::int64_t now_us) 
         if (reader_.consumed() != 0) {
             link_->consume(reader_.consumed());
             progress_us_ = now_us;
+            partial_bytes_ += reader_.consumed();
         }
         if (outcome == ReplyReader::Outcome::error) return Error{"the reply is not RESP. Check tls-replication"};
         has_input_ = outcome == ReplyReader::Outcome::complete;
         if (!has_input_) break;
         ReplyValue reply = reader_.take();
         has_reply_ = true;
+        partial_bytes_ = 0;
         if (reply.is_error()) return Error{single_line(Bytes{reply.text}.substr(0, kMaxErrorBytes))};
         if (!std::exchange(awaits_login_, false)) return std::optional{std::move(reply.text)};
     }

@@ -18,6 +18,9 @@ namespace keel::sites {
 inline constexpr Bytes kUnavailableCode = "SITEDOWN ";
 inline constexpr Bytes kRefusedCode = "SITEREFUSED ";
 
+// Fails for a frame that no single request can have caused.
+[[nodiscard]] Result<std::string> decompress_frame(const SettingsView& settings, Bytes compressed);
+
 class PeerConnection {
   public:
     PeerConnection(const Dependencies& deps, const SitePeer::Address& address);
@@ -29,6 +32,8 @@ class PeerConnection {
     // Whether receive() has something new to look at.
     [[nodiscard]] bool has_input() const { return has_input_; }
     [[nodiscard]] std::int64_t timeout_us() const;
+    // An upper estimate: the string of an incomplete reply grows by doubling.
+    [[nodiscard]] std::uint64_t buffer_bytes() const { return 2 * partial_bytes_ + link_->received().size(); }
     // For a request after a pause.
     void restart_timeout(std::int64_t now_us) { progress_us_ = now_us; }
 
@@ -40,6 +45,7 @@ class PeerConnection {
     bool awaits_login_ = false;
     bool has_reply_ = false;
     std::int64_t progress_us_;
+    std::uint64_t partial_bytes_ = 0;
     std::unique_ptr<OutgoingLink> link_;
     ReplyReader reader_;
 };

@@ -21,10 +21,17 @@ ChunkBytes ReadAhead::fetch(JournalSpill& spill, const Journal& journal, const C
     return first.mapped()->bytes;
 }
 
+std::uint64_t ReadAhead::memory_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& [position, read] : reads_) bytes += read->bytes ? read->bytes->size() : read->uncompressed_bytes;
+    return bytes;
+}
+
 void ReadAhead::start(JournalSpill& spill, const Chunk& chunk) {
     std::shared_ptr<Read>& read = reads_[chunk.begin];
     if (read != nullptr) return;
     read = std::make_shared<Read>();
+    read->uncompressed_bytes = chunk.end - chunk.begin;
     spill.read(chunk.spilled, [read](Result<std::string>&& records) {
         if (records)
             read->bytes = std::make_shared<const std::string>(*std::move(records));

@@ -20,12 +20,15 @@ class ReadAhead {
     [[nodiscard]] bool is_waiting() const { return !reads_.empty() && reads_.begin()->second->is_pending(); }
     // Why a fetch() has failed; otherwise empty.
     [[nodiscard]] Bytes error() const { return error_; }
+    // An upper estimate.
+    [[nodiscard]] std::uint64_t memory_bytes() const;
     void clear() { reads_.clear(); }
 
   private:
     struct Read {
         ChunkBytes bytes;
         std::string error;
+        std::uint64_t uncompressed_bytes = 0;
 
         [[nodiscard]] bool is_pending() const { return bytes == nullptr && error.empty(); }
     };

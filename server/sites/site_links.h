@@ -38,6 +38,8 @@ class SiteLinks {
     [[nodiscard]] std::int64_t next_send_us(std::int64_t now_us) const;
 
     [[nodiscard]] const JournalMark& durable() const { return durable_.mark(); }
+    // Of the frames in transit, as of the last send().
+    [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_bytes_; }
     // Of the inbound links.
     [[nodiscard]] bool are_all_up() const;
     // All sites are connected, and a large journal is therefore about to be dropped.
@@ -56,6 +58,7 @@ class SiteLinks {
     DurableJournal durable_;
     std::list<InboundLink> inbound_;
     std::list<OutboundLink> outbound_;
+    std::uint64_t buffer_bytes_ = 0;
 };
 
 }  // namespace keel::sites

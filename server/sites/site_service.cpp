@@ -3,6 +3,7 @@
 
 #include "server/core/loading.h"
 #include "server/core/waiters.h"
+#include "server/memory/limit.h"
 #include "server/sites/journal_spill.h"
 #include "server/sites/site_tasks.h"
 #include "server/storage/append_log.h"
@@ -23,8 +24,8 @@ SiteService::SiteService(sites::Dependencies deps)
       spill_(std::make_unique<sites::JournalSpill>(deps_, site_)),
       rules_(deps_.context.registry),
       data_(deps_),
-      guard_(deps_, site_, rules_, *spill_),
-      recorder_(deps_, site_, rules_) {}
+      recorder_(deps_, site_, rules_),
+      guard_(deps_, site_, rules_, *spill_, recorder_) {}
 
 SiteService::~SiteService() = default;
 
@@ -84,7 +85,9 @@ std::uint64_t SiteService::uncounted_bytes() const {
     const bool is_current =
         links_ && links_->are_all_up() && sites::ms_of(group.newest()) - sites::ms_of(group.stable()) < kMaxLagMs;
     const sites::History& history = site_->history();
-    return history.retired_bytes() + (is_current ? history.memory_bytes() + site_->journal().memory_bytes() : 0);
+    const std::uint64_t buffers = spill_->buffer_bytes() + (links_ ? links_->buffer_bytes() : 0);
+    return buffers + history.retired_bytes() +
+           (is_current ? history.memory_bytes() + site_->journal().memory_bytes() : spill_->pending_bytes());
 }
 
 sites::SiteTasks& SiteService::tasks() {
@@ -141,12 +144,15 @@ void SiteService::postpone_rewrite(std::int64_t now_us) {
 
 // Merges, expiry and the heartbeat.
 bool SiteService::write_records(std::int64_t now_us) {
-    const bool receives = links_->next_receive_us(now_us) <= now_us;
+    const bool receives = next_receive_us(now_us) <= now_us;
     const bool expires = now_us >= expiry_retry_us_ && first_removable() != nullptr;
     if (!receives && !expires && now_us < next_heartbeat_us()) return false;
     deps_.keyspace.set_now(deps_.clock.wall_ms());
     deps_.stream.begin_own();
-    if (receives) links_->receive(data_, slice_end_us_);
+    if (receives) {
+        links_->receive(data_, slice_end_us_);
+        received_us_ = now_us;
+    }
     if (expires) expire_keys(deps_.clock.steady_us() + 250);
     if (now_us >= next_heartbeat_us()) {
         site_->heartbeat(deps_.keyspace.now());
@@ -156,6 +162,19 @@ bool SiteService::write_records(std::int64_t now_us) {
     deps_.stream.end_own();
     deps_.waiters.check(WaitReason::sites);
     return true;
+}
+
+// Like clients' writes, merges wait while eviction or the tier frees memory. If nothing can be freed, they continue:
+// deletions and the expiry of shared keys depend on later records.
+std::int64_t SiteService::next_receive_us(std::int64_t now_us) const {
+    constexpr std::uint64_t kMaxExcessBytes = std::uint64_t{1} << 20;  // clients keep a full cache just above the limit
+    constexpr std::int64_t kMaxWaitUs = 1'000'000;
+    constexpr std::int64_t kRetryUs = 1000;
+    const std::int64_t next_us = links_->next_receive_us(now_us);
+    const Evictor& evictor = deps_.memory_limit.evictor();
+    if (next_us > now_us || now_us >= received_us_ + kMaxWaitUs || !evictor.over_limit()) return next_us;
+    const bool is_freeing = deps_.memory_limit.is_evicting() || evictor.waits_for_tier();
+    return is_freeing && evictor.excess_bytes() > kMaxExcessBytes ? now_us + kRetryUs : next_us;
 }
 
 const Entry* SiteService::first_expired() const {
@@ -194,7 +213,7 @@ std::int64_t SiteService::next_site_work_us(std::int64_t now_us) const {
     const std::int64_t send_us = links_->next_send_us(now_us);
     if (!site_.may_write()) return send_us;
     const std::int64_t expiry_us = first_removable() != nullptr ? std::max(now_us, expiry_retry_us_) : kNeverUs;
-    return std::min({send_us, expiry_us, links_->next_receive_us(now_us), next_heartbeat_us()});
+    return std::min({send_us, expiry_us, next_receive_us(now_us), next_heartbeat_us()});
 }
 
 }  // namespace keel

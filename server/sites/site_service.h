@@ -44,7 +44,8 @@ class SiteService {
     [[nodiscard]] std::optional<std::int64_t> seconds_until_full() const;
     // A periodic task, for that estimate.
     void sample_growth();
-    // The journal and the history while all sites keep up. They are about to be freed, so no key is evicted for them.
+    // Memory that is about to be freed, so no key is evicted for it: buffers, records on their way to disk, and while all
+    // sites keep up, the journal and the history.
     [[nodiscard]] std::uint64_t uncounted_bytes() const;
 
     [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
@@ -67,6 +68,7 @@ class SiteService {
     void end_links(Bytes cause);
     void postpone_rewrite(std::int64_t now_us);
     bool write_records(std::int64_t now_us);
+    [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
     void expire_keys(std::int64_t end_us);
     [[nodiscard]] const Entry* first_expired() const;
     [[nodiscard]] const Entry* first_removable() const;
@@ -77,8 +79,8 @@ class SiteService {
     const std::unique_ptr<sites::JournalSpill> spill_;
     const sites::MergeRules rules_;
     sites::SharedData data_;
-    sites::WriteGuard guard_;
     sites::WriteRecorder recorder_;
+    sites::WriteGuard guard_;
     std::optional<sites::SiteLinks> links_;
     std::unique_ptr<sites::SiteTasks> tasks_;  // null while there are none
     sites::GrowthForecast journal_growth_;
@@ -86,6 +88,7 @@ class SiteService {
     std::int64_t heartbeat_us_ = 0;  // of the last one
     std::int64_t configure_us_ = 0;  // when the links are next compared with the settings
     std::int64_t catch_up_began_us_ = 0;
+    std::int64_t received_us_ = 0;  // when the links were last read
     std::int64_t expiry_retry_us_ = 0;
     std::int64_t slice_end_us_ = 0;
 };

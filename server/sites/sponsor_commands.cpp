@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// SITELINK GROUP, ADMIT and COPY: the side of SITE JOIN (join_command.cpp) at the sponsor, the site that provides the copy.
+// SITELINK GROUP, SIZE, ADMIT and COPY: the side of SITE JOIN (join_command.cpp) at the sponsor, which provides the copy.
 //
 //     COPY: wait for other snapshots ─> the moment ─> wait until it is durable ─> frame, frame, ... ─> OK
 //
@@ -11,6 +11,7 @@
 
 #include "conf/settings/replication.h"
 #include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/keyspace/namespace.h"
 #include "persistence/forkless/forkless_source.h"
 #include "protocol/base/background.h"
 #include "protocol/base/log.h"
@@ -26,6 +27,24 @@
 namespace keel::sites {
 
 namespace {
+
+class SharedSizeTask final : public SiteTask {
+  public:
+    explicit SharedSizeTask(const Keyspace& keyspace) : keyspace_(keyspace) {}
+
+    Result<Progress> step(Session* /*client*/, std::int64_t /*now_us*/) override {
+        cursor_ = keyspace_.db(0).scan(KeyScope::stored, cursor_, [this](const Entry& entry) {
+            if (keyspace_.shared.has_prefix(entry.key())) bytes_ += charge_of(entry);
+        });
+        return cursor_ == 0 ? Progress::done : Progress::continues;
+    }
+    void write_reply(Reply& out) override { out.bulk(std::to_string(bytes_)); }
+
+  private:
+    const Keyspace& keyspace_;
+    std::uint64_t cursor_ = 0;
+    std::uint64_t bytes_ = 0;
+};
 
 class CopySender final : public SiteTask {
   public:
@@ -188,6 +207,12 @@ Status sitelink_group(SiteService& service, Context& cx) {
     const Group& group = service.site()->group();
     write_group(cx.reply(), PartKind::group, group, group.self().id);
     return {};
+}
+
+// SITELINK SIZE
+Status sitelink_size(SiteService& service, Context& cx) {
+    KEEL_TRY(with_code(kUnavailableCode, service.working_links()));
+    return service.tasks().start(cx, TaskKind::for_site, std::make_unique<SharedSizeTask>(cx.keyspace));
 }
 
 // SITELINK ADMIT name id

@@ -12,7 +12,6 @@
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
-#include "replication/sites/compression.h"
 #include "server/sites/handlers.h"
 #include "server/sites/key_batches.h"
 #include "server/sites/peer_client.h"
@@ -25,7 +24,8 @@ namespace {
 class SiteVerifier final : public SiteTask {
   public:
     SiteVerifier(SiteService& service, const SitePeer& peer, KeyAccess access)
-        : keyspace_(service.deps().keyspace),
+        : settings_(service.deps().settings),
+          keyspace_(service.deps().keyspace),
           site_(service.site()),
           access_(std::move(access)),
           peer_(service.deps(), peer) {
@@ -59,6 +59,7 @@ class SiteVerifier final : public SiteTask {
     void note_difference(const std::string& key);
     [[nodiscard]] std::string greeting() const { return Greeting::of(*site_, {}).encode(); }
 
+    const SettingsView& settings_;
     Keyspace& keyspace_;
     const LocalSite& site_;
     KeyAccess access_;
@@ -106,7 +107,7 @@ Result<Progress> SiteVerifier::scan_own_keys(std::int64_t now_us) {
 Result<Progress> SiteVerifier::await_peer_keys(std::int64_t now_us) {
     KEEL_TRY(const std::string reply, peer_.receive(now_us));
     if (reply.empty()) return Progress::waits;
-    KEEL_TRY(const std::string message, decompress(reply));
+    KEEL_TRY(const std::string message, decompress_frame(settings_, reply));
     KEEL_TRY(const KeyBatch listed, KeyBatch::decode(message));
     peer_cursor_ = listed.cursor;
     if (*peer_cursor_ == 0) peer_cursor_.reset();

@@ -7,6 +7,7 @@
 #include "protocol/base/number.h"
 #include "server/core/role.h"
 #include "server/sites/journal_spill.h"
+#include "server/sites/write_recorder.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
 
@@ -48,12 +49,30 @@ bool WriteGuard::admits_at_once(int db, const Call& call) const {
     return has_one_key && !deps_.keyspace.shared.contains(db, call.words[call.first_key_at]);
 }
 
-Status WriteGuard::check(Footprint& footprint, bool must_finish) const {
+Status WriteGuard::check(Footprint& footprint, bool has_begun) const {
     if (!has(footprint.flags(), kMayWrite) && !site_->is_joining()) return {};
+    // Writes to local keys do not exempt a script from SITEFULL, or the journal would have no limit.
+    const WriteRecorder::RunningScript& script = recorder_.script();
+    const bool must_finish = has_begun && (script.call == nullptr || script.has_shared_write);
     for (const Footprint::Step& step : footprint.steps()) {
         KEEL_TRY(check_step(step, must_finish));
     }
-    return {};
+    const bool is_first_script_write = script.call != nullptr && !has_begun && has(footprint.flags(), Flag::write);
+    return is_first_script_write ? check_first_script_write() : Status{};
+}
+
+// A script that declares a shared key is refused while it has changed nothing.
+Status WriteGuard::check_first_script_write() const {
+    Status capacity = check_capacity();
+    if (capacity) return {};
+    const WriteRecorder::RunningScript& script = recorder_.script();
+    KeyList keys;
+    static_cast<void>(script.call->command->find_keys(script.call->words, keys));  // valid, since it runs
+    const auto is_shared = [&](const KeyPosition& key) {
+        return deps_.keyspace.shared.contains(script.db, script.call->words[key.index]);
+    };
+    if (std::ranges::none_of(keys.all(), is_shared)) return {};
+    return capacity;
 }
 
 Status WriteGuard::check_step(const Footprint::Step& step, bool must_finish) const {

@@ -10,26 +10,30 @@
 namespace keel::sites {
 
 class JournalSpill;
+class WriteRecorder;
 
 class WriteGuard {
   public:
-    WriteGuard(const Dependencies& deps, const LocalSite& site, const MergeRules& rules, const JournalSpill& spill)
-        : deps_(deps), site_(site), rules_(rules), spill_(spill) {}
+    WriteGuard(const Dependencies& deps, const LocalSite& site, const MergeRules& rules, const JournalSpill& spill,
+               const WriteRecorder& recorder)
+        : deps_(deps), site_(site), rules_(rules), spill_(spill), recorder_(recorder) {}
 
     // For a simple command: true if it neither writes to a shared key nor can be refused.
     [[nodiscard]] bool admits_at_once(int db, const Call& call) const;
-    // `must_finish`: a transaction that has begun, or a script that has written, is not stopped by a full journal.
-    [[nodiscard]] Status check(Footprint& footprint, bool must_finish) const;
+    // `has_begun`: the command is part of a transaction that is running, or of a script that has written.
+    [[nodiscard]] Status check(Footprint& footprint, bool has_begun) const;
 
   private:
     [[nodiscard]] Status check_step(const Footprint::Step& step, bool must_finish) const;
     [[nodiscard]] Status check_write(const Call& call, bool must_finish) const;
+    [[nodiscard]] Status check_first_script_write() const;
     [[nodiscard]] Status check_capacity() const;
 
     const Dependencies& deps_;
     const LocalSite& site_;
     const MergeRules& rules_;
     const JournalSpill& spill_;
+    const WriteRecorder& recorder_;
 };
 
 }  // namespace keel::sites

@@ -62,15 +62,22 @@ Status WriteRecorder::run(Context& cx, const Session& session, const Call& call,
     const bool is_request = client_ == nullptr;
     if (is_request) client_ = &session;
     if (call.command->is(Flag::admin) && client_ == &session) commit();  // invariant 1
+    if (call.command->is(Flag::runs_script)) script_ = {&call, session.db_index};
     const MergeRule& rule = rules_.of(*call.command);
     Status status = session.db_index != 0         ? handler()
                     : rule.merge > Merge::nothing ? run_write(rule, call, handler)
                                                   : run_other(cx, call, handler);
+    if (script_.call == &call) script_ = {};
     if (is_request) {
         client_ = nullptr;
         commit();
     }
     return status;
+}
+
+void WriteRecorder::record(const Change& change) {
+    script_.has_shared_write = true;
+    site_->record(change, deps_.keyspace.now());
 }
 
 void WriteRecorder::commit() {

@@ -30,6 +30,13 @@ class WriteRecorder {
     void prefetch(std::span<Call* const> calls) const;
     Status run(Context& cx, const Session& session, const Call& call, absl::FunctionRef<Status()> handler);
 
+    struct RunningScript {
+        const Call* call = nullptr;  // null if none is running
+        int db = 0;
+        bool has_shared_write = false;
+    };
+    [[nodiscard]] const RunningScript& script() const { return script_; }
+
   private:
     // A command on one key.
     struct Write {
@@ -50,13 +57,14 @@ class WriteRecorder {
     void record_puts(const Write& write);
     void record_removal(const Write& write, Bytes member);
     [[nodiscard]] static Change change_of(const Write& write, Op op);
-    void record(const Change& change) { site_->record(change, deps_.keyspace.now()); }
+    void record(const Change& change);
     void commit();
 
     const Dependencies& deps_;
     LocalSite& site_;
     const MergeRules& rules_;
     const Session* client_ = nullptr;  // of the running request
+    RunningScript script_;
     KeyList keys_;
 };
 

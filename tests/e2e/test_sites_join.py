@@ -249,11 +249,26 @@ def test_leave_and_forget_cancel_a_join(start):
 def test_a_copy_that_exceeds_maxmemory_fails(start):
     eu, us = group = sponsor_and_joiner(start)
     eu.c.pipeline(["SET", "s:%d" % i, "x" * 100_000] for i in range(40))
+    us.c.pipeline(["SET", i, "x" * 100_000, "EX", 9999] for i in range(40))  # the check before the copy omits these
     configure(us, "maxmemory", int(us.server.info("memory")["used_memory"]) + 1_000_000)
-    assert_error(us("SITE", "JOIN", "eu"), "maxmemory")
+    assert_error(us("SITE", "JOIN", "eu"), "do not fit into maxmemory")
     configure(us, "maxmemory", 0)
     assert us("SITE", "JOIN", "eu") == "OK"
     assert_equal_digests(group)
+
+
+@pytest.mark.parametrize("policy, shared_mb", [("allkeys-lru", 20), ("volatile-lru", 10), ("noeviction", 10)])
+def test_a_join_that_cannot_fit_changes_nothing(start, policy, shared_mb):
+    eu, us = group = sponsor_and_joiner(start, {"maxmemory": "16mb", "maxmemory-policy": policy})
+    eu.c.pipeline(["SET", "s:%d" % i, "x" * 32_000] for i in range(32 * shared_mb))
+    us.c.pipeline(["SET", i, "x" * 32_000] for i in range(256))
+    us.run("SET s:old 1; SET cached 1 EX 9999")
+    assert_error(us("SITE", "JOIN", "eu", "DISCARD"), "maxmemory")
+    assert (us("DBSIZE"), us.info()["state"], eu.info()["peers"]) == (258, "none", {})
+    configure(us, "maxmemory", "%dmb" % (shared_mb + 6), "maxmemory-policy", "allkeys-lru")  # it fits after eviction
+    group.wait_until_stable(eu)
+    assert us("SITE", "JOIN", "eu", "DISCARD") == "OK"
+    assert us("SITE", "DIGEST") == eu("SITE", "DIGEST")
 
 
 def test_a_forgotten_site_and_a_copy_of_its_directory_join_with_discard(start):

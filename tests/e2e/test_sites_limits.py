@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Sites at the limits of memory, output buffers, the disk and the size of a group."""
+import os
 import resource
+import socket
 import time
 
 import pytest
 
-from keel import keel_only, wait_for
+from keel import hang_timeout, keel_only, wait_for
 from levels import code, faulty_fsync
 from site_harness import form_group
 
@@ -41,6 +43,89 @@ def test_a_full_journal_refuses_a_script_that_declares_writes(start):
     assert eu("EVAL", writer, 1, "local") == 1
     for header in "", "#!lua flags=no-writes\n":
         assert eu("EVAL", header + "return redis.call('STRLEN', KEYS[1])", 1, "s:large") == 600_000
+
+
+def test_a_local_write_does_not_exempt_a_script_from_a_full_journal(start):
+    eu, _ = group = form_group(start, config={"site-journal-size": "500kb"})
+    group.partition()
+    eu("SET", "s:large", "x" * 600_000)
+    writer = "redis.call('INCR', 'calls') return redis.call('INCR', KEYS[1] or 's:n')"
+    assert code(eu("EVAL", writer, 1, "s:n")) == "SITEFULL" and eu("EXISTS", "calls") == 0
+    refused, other = eu.c.pipeline([["MULTI"], ["EVAL", writer, 1, "s:n"], ["INCR", "calls"], ["EXEC"]])[-1]
+    assert (code(refused), other) == ("SITEFULL", 1)
+    for header in "", "#!lua\n":
+        assert code(eu("EVAL", header + writer, 0)) == "SITEFULL"
+    assert eu("EVAL", writer, 1, "local") == 1 and eu("EXISTS", "s:n") == 0
+
+
+def test_a_script_that_has_written_a_shared_key_finishes(start):
+    eu, _ = group = form_group(start, config={"maxmemory": "8mb"})
+    group.partition()
+    assert eu("EVAL", "for i = 1, 5000 do redis.call('DEL', ARGV[1] .. i) end return 1", 0, "s:" + "x" * 1000) == 1
+    assert code(eu("DEL", "s:n")) == "SITEFULL"
+
+
+@pytest.mark.parametrize("is_partitioned", [False, True])
+def test_no_key_is_evicted_for_a_large_record_in_transit(start, is_partitioned):
+    eu, us = group = form_group(start, config={"maxmemory": "20mb", "maxmemory-policy": "allkeys-lru"})
+    for site in group:
+        site.c.pipeline(["SET", i, "x" * 32_000] for i in range(256))
+    if is_partitioned:
+        group.partition()
+        eu.wait_link(us, "down")
+    eu("EVAL", "for i = 1, 16 do redis.call('SET', 's:k', ARGV[1]) end", 0, os.urandom(1_000_000))
+    if is_partitioned:
+        wait_for(lambda: eu.info()["journal_disk_bytes"] > 0)
+        group.heal()
+    group.converge()
+    group.wait_until_stable()
+    assert [site("DBSIZE") for site in group] == [257, 257]
+
+
+def test_merges_wait_for_eviction(start):
+    eu, us = group = form_group(start, config={"site-journal-memory": "1mb"})
+    us.run("DEBUG POPULATE 200000 local 80")
+    limit = int(us.server.info("memory")["used_memory"])
+    us.run("CONFIG SET maxmemory %d maxmemory-policy allkeys-random" % limit)
+    with group.partitioned():
+        eu.c.pipeline(["SET", "s:%d" % i, "x" * 32_000] for i in range(512))
+    # In one pipeline, so that eviction cannot catch up in between.
+    with us.server.client() as c:
+        def keys_after_merge():
+            is_merged, count = c.pipeline([["EXISTS", "s:511"], ["DBSIZE"]])
+            return is_merged and count
+        assert wait_for(keys_after_merge, 30, pause=0.002) < 130_000
+
+
+def test_an_oversized_frame_stops_the_link(start):
+    eu, us = form_group(start)
+    # Three zstd frames that declare 1 GB each, with one empty block.
+    frames = 3 * (b"\x28\xb5\x2f\xfd\xc0\x00" + (1 << 30).to_bytes(8, "little") + b"\x01\x00\x00")
+    for limit, cause in ("1gb", "exceeds twice the client-query-buffer-limit of site 'eu'"), ("2gb", "is corrupt"):
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(hang_timeout(10))
+            eu("CONFIG", "SET", "client-query-buffer-limit", limit, "site-peer", "us %s:%d" % listener.getsockname())
+            with listener.accept()[0] as link:
+                link.sendall(b"$%d\r\n%s\r\n" % (len(frames), frames))
+                eu.wait_link(us, "stopped", cause)
+
+
+@pytest.mark.parametrize("end", ["heal", "partition"])
+def test_an_automatic_rewrite_waits_while_a_connected_site_is_behind(start, end):
+    eu, us = group = form_group(start, config={"site-journal-memory": "1mb"})
+
+    def rewrites():
+        return int(eu.server.info("persistence")["aof_rewrites"])
+
+    group.block(eu, us)  # eu still receives, so it expects the journal to shrink
+    eu.c.pipeline(["SET", "s:k", "x" * 100_000] for _ in range(20))
+    time.sleep(0.3)  # the site checks this ten times per second
+    before = rewrites()
+    eu.run("CONFIG SET auto-aof-rewrite-min-size 1mb")
+    time.sleep(0.5)
+    assert rewrites() == before
+    getattr(group, end)()
+    wait_for(lambda: rewrites() > before)
 
 
 def test_a_failed_copy_does_not_lift_the_output_limit(start):
