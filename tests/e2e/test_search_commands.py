@@ -55,6 +55,24 @@ def test_summaries(c):
     assert fields("HIGHLIGHT FIELDS 1 u SUMMARIZE LEN 1") == [b"cars... car... ", b"<b>car</b>... "]
 
 
+def test_highlighted_and_summarized_json_arrays_are_json(c):
+    run(c, "FT.CREATE i ON JSON SCHEMA $.t AS t TEXT $.all AS all TEXT",
+        ["JSON.SET", "doc", "$", json.dumps({"t": 'my\ncar is "red"', "all": ["bus\\", None, "", "old\tcar"]})])
+
+    def value(options):
+        return json.loads(run(c, "FT.SEARCH i car RETURN 1 " + options)[0][2][1])
+    assert value("t SUMMARIZE LEN 1 DIALECT 3") == ["car... "]
+    assert value('t HIGHLIGHT TAGS <" "> DIALECT 3') == ['my\n<"car"> is "red"']
+    marked = ["bus\\", None, "", "old\t<b>car</b>"]
+    assert value("all HIGHLIGHT DIALECT 2") == marked and value("all HIGHLIGHT DIALECT 3") == [marked]
+    assert value("all SUMMARIZE LEN 1")[1:] == [None, "", "car... "]
+
+
+def test_a_value_that_is_indexed_twice_is_highlighted_as_the_returned_field(c):
+    run(c, "FT.CREATE i SCHEMA t AS exact TEXT NOSTEM t AS stemmed TEXT", "HSET doc t cars")
+    assert run(c, "FT.SEARCH i car RETURN 2 exact stemmed HIGHLIGHT")[0][2][1::2] == [b"cars", b"<b>cars</b>"]
+
+
 def test_explanations(c):
     run(c, CREATE)
     query = '@t:cars -@g:{a|b*} @n:[(1 +inf] "x y"=>{$weight: 2}'

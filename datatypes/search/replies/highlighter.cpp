@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/replies/highlighter.h"
 
+#include "datatypes/json/parser.h"
+#include "datatypes/json/printer.h"
 #include "datatypes/search/text/fragments.h"
 #include "datatypes/search/text/tokenizer.h"
 
@@ -12,6 +14,13 @@ template <typename Options>
 bool applies_to(const std::optional<Options>& options, const Field& field) {
     const auto names_field = [&field](Bytes name) { return name == field.name || name == field.identifier; };
     return options && (options->fields.empty() || std::ranges::any_of(options->fields, names_field));
+}
+
+// The JSON string at the start of `text`, with its quotes.
+Bytes leading_json_string(Bytes text) {
+    std::size_t end = 1;
+    while (end < text.size() && text[end] != '"') end += text[end] == '\\' ? 2 : 1;
+    return text.substr(0, end + 1);
 }
 
 }  // namespace
@@ -30,14 +39,16 @@ void Highlighter::add_operands(const QueryNode& node, Language language) {
     operands_.push_back({&node, std::string{is_expanded ? stem_of(pattern.text, language) : ""}});
 }
 
-std::optional<FieldId> Highlighter::find_field(Bytes source) const {
+std::optional<FieldId> Highlighter::find_field(Bytes path, Bytes name) const {
+    std::optional<FieldId> found;
     for (FieldId id = 0; id < definition_.fields.size(); ++id) {
         const Field& field = definition_.fields[id];
-        if (field.type != FieldType::text || !field.is_indexed || (source != field.name && source != field.identifier))
-            continue;
-        if (applies_to(request_.highlighting, field) || applies_to(request_.summarizing, field)) return id;
+        if (field.type != FieldType::text || !field.is_indexed || path != field.identifier) continue;
+        if (!applies_to(request_.highlighting, field) && !applies_to(request_.summarizing, field)) continue;
+        if (name == field.name) return id;
+        if (!found) found = id;
     }
-    return std::nullopt;
+    return found;
 }
 
 bool Highlighter::are_synonyms(Bytes a, Bytes b) const {
@@ -69,6 +80,22 @@ Steps Highlighter::mark(std::string text, FieldId field, Language language, std:
     } else {
         KEEL_AWAIT(highlight(text, field, language, out));
     }
+}
+
+Steps Highlighter::mark_json(std::string text, FieldId field, Language language, std::string& out) const {
+    Bytes rest = text;
+    for (std::size_t at = rest.find('"'); at != Bytes::npos && out.size() <= kMaxQueryBytes; at = rest.find('"')) {
+        const Bytes literal = leading_json_string(rest.substr(at));
+        const Result<json::Value> value = json::parse_stored(literal);
+        if (!value) break;
+        std::string plain{value->node().string()};
+        std::string marked;
+        KEEL_AWAIT(mark(std::move(plain), field, language, marked));
+        out.append(rest.substr(0, at)).append(json::to_text(json::Value::string(marked).node()));
+        rest.remove_prefix(at + literal.size());
+        co_await kEndOfStep;
+    }
+    out += rest;
 }
 
 Steps Highlighter::summarize(Bytes text, FieldId field, Language language, std::string& out) const {

@@ -13,10 +13,12 @@ class Highlighter {
   public:
     Highlighter(const Schema& schema, const Synonyms& synonyms, const SearchRequest& request);
 
-    // The TEXT field with this name or path, if it is to be highlighted or summarized.
-    [[nodiscard]] std::optional<FieldId> find_field(Bytes source) const;
+    // The TEXT field with this path, if it is to be highlighted or summarized. `name` chooses among several.
+    [[nodiscard]] std::optional<FieldId> find_field(Bytes path, Bytes name) const;
     // Appends to `out`, and stops if that exceeds kMaxQueryBytes.
     Steps mark(std::string text, FieldId field, Language language, std::string& out) const;
+    // The same for each string of a JSON array, so that the result is JSON too.
+    Steps mark_json(std::string text, FieldId field, Language language, std::string& out) const;
 
   private:
     struct Operand {

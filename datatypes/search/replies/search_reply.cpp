@@ -46,11 +46,13 @@ class SearchReplyWriter {
         Bytes name;
         const Distances* distances = nullptr;
         std::optional<FieldPath> path{};
+        Bytes source{};  // as requested
     };
     struct Unmarked {
         std::string name;
         std::string text;
         std::optional<FieldId> field;
+        bool is_json;
     };
 
     Output resolve(Bytes source, Bytes output_name) {
@@ -58,7 +60,7 @@ class SearchReplyWriter {
             if (clause->alias == source) return {output_name, &page_.distances.at(clause)};
         }
         reads_values_ = true;
-        return {output_name, nullptr, reader_.schema().path_of(source)};
+        return {output_name, nullptr, reader_.schema().path_of(source), source};
     }
 
     void choose_fields() {
@@ -127,27 +129,43 @@ class SearchReplyWriter {
             std::to_chars(digits_.begin(), digits_.end(), found->second, std::chars_format::general, kDigits).ptr};
     }
 
+    [[nodiscard]] bool is_json_array(const FieldPath& path) const {
+        if (!document_->is_json()) return false;
+        if (request_.options.dialect >= 3) return true;
+        json::Matches matches{json::Matches::Locations::omitted};
+        return document_->select(path, matches) && !matches.empty() && matches[0].node.kind() == json::Kind::array;
+    }
+
+    // `output` is null for a field of a whole hash.
+    void add_unmarked(Bytes key, const Output* output, Bytes text) {
+        std::optional<FieldId> field;
+        if (output == nullptr)
+            field = highlighter_->find_field(key, key);
+        else if (output->path)
+            field = highlighter_->find_field(output->path->text(), output->source);
+        const bool is_json = field && output != nullptr && is_json_array(*output->path);
+        unmarked_.push_back({std::string{key}, std::string{text}, field, is_json});
+    }
+
     // Highlighting takes several steps, so it works on copies.
     Status write_content(DocId doc) {
         DeferredLength length = name("extra_attributes").deferred_map();
         std::size_t count = 0;
         std::size_t bytes = 0;
-        const auto add = [&](Bytes key, Bytes source, Bytes text) {
+        const auto add = [&](Bytes key, const Output* output, Bytes text) {
             ++count;
             if ((bytes += key.size() + text.size()) > kMaxQueryBytes) return;
-            if (highlighter_)
-                return unmarked_.push_back({std::string{key}, std::string{text}, highlighter_->find_field(source)});
+            if (highlighter_) return add_unmarked(key, output, text);
             reply_.bulk(key);
             reply_.bulk(text);
         };
         for (const Output& field : fields_) {
             if (bytes > kMaxQueryBytes) break;
-            if (const std::optional<Bytes> text = value_of(field, doc))
-                add(field.name, field.path ? field.path->text() : "", *text);
+            if (const std::optional<Bytes> text = value_of(field, doc)) add(field.name, &field, *text);
         }
         if (has_whole_hash_) {
             document_->each_field([&](Bytes key, Bytes text) {
-                if (std::ranges::count(fields_, key, &Output::name) == 0) add(key, key, text);
+                if (std::ranges::count(fields_, key, &Output::name) == 0) add(key, nullptr, text);
             });
         }
         length.end(count);
@@ -157,7 +175,10 @@ class SearchReplyWriter {
     Steps write_highlighted() {
         const Language language = document_ ? reader_.schema().language_of(*document_) : Language::english;
         for (Unmarked& one : unmarked_) {
-            if (one.field) KEEL_AWAIT(highlighter_->mark(std::exchange(one.text, {}), *one.field, language, one.text));
+            if (one.is_json)
+                KEEL_AWAIT(highlighter_->mark_json(std::exchange(one.text, {}), *one.field, language, one.text));
+            else if (one.field)
+                KEEL_AWAIT(highlighter_->mark(std::exchange(one.text, {}), *one.field, language, one.text));
             if (reply_.output().bytes() + one.text.size() > kMaxQueryBytes) co_await execution_.fail(kQueryTooLarge);
             reply_.bulk(one.name);
             reply_.bulk(one.text);
