@@ -105,6 +105,37 @@ TEST_CASE_METHOD(VectorSearchFixture, "search vectors: zero and identical vector
     CHECK(vectors().linked().graph.space().quantization() == hnsw::Quantization::int8);
 }
 
+TEST_CASE_METHOD(VectorSearchFixture, "search vectors: HNSW finds the largest inner products among varied lengths") {
+    metric = "IP";
+    intrinsic_dimension = kDimension;
+    create(kQuickGraph);
+    for (int i = 0; i < 2000; ++i) set(i, draw(std::exp(static_cast<float>(random.below(4000)) / 1000)));
+    keel.finish_background_work();
+    CHECK(recall() >= 0.8);  // about 0.5 if the graph links by Euclidean distance
+}
+
+TEST_CASE("search vectors: KNN reads a document with many vectors once, in a step of its own") {
+    constexpr int kDocuments = 20;
+    SearchRunner keel;
+    REQUIRE(keel("FT.CREATE i ON JSON SCHEMA $[*] AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 400 DISTANCE_METRIC L2") ==
+            "+OK\r\n");
+    const auto array_of = [](int count, const std::string& item) {
+        std::string text = "[" + item;
+        while (--count > 0) text.append(",").append(item);
+        return text + "]";
+    };
+    // All are equally near, so each vector is a candidate.
+    for (int i = 0; i < kDocuments; ++i)
+        keel.run({"JSON.SET", std::to_string(i), "$", array_of(32, array_of(400, "1"))});
+    keel.finish_background_work();
+    SteppedSearch search{keel, {"*=>[KNN 2 @v $q]", "NOCONTENT", "PARAMS", "2", "q", std::string(1600, '\0')}};
+    int steps = 0;
+    while (search.step()) ++steps;
+    CHECK(search.keys.size() == 2);
+    CHECK(steps >= kDocuments);
+    CHECK(steps < 3 * kDocuments);
+}
+
 TEST_CASE_METHOD(VectorSearchFixture, "search vectors: data far from the origin gets float codes") {
     center = 1000;
     create(kQuickGraph);
