@@ -35,6 +35,10 @@ SearchService::SearchService(const ReplicationDependencies& deps, LazyFree& lazy
       pacer_(deps.clock, deps.settings.debug.slice_delay_us) {
     catalog_->memory_state = [this] { return memory_state(); };
     catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
+    catalog_->cursors.watch_reply = [](const Context& cx) {
+        Session& session = session_of(cx);
+        return session.holds_reply ? session.unconfirmed.watch_next() : nullptr;
+    };
 }
 
 SearchService::~SearchService() = default;
@@ -111,11 +115,9 @@ void SearchService::cron() {
     catalog_->cursors.close_expired(now_us);
     if (now_us < next_check_us_) return;
     warn_of_replicas();
-    if (may_delete()) {
-        for (const std::shared_ptr<search::Index>& index : catalog_->all()) {
-            drop_if_idle(*index);
-            if (index->is_dropped() && deps_.clock.steady_us() - now_us > kSliceUs) return;
-        }
+    for (const std::shared_ptr<search::Index>& index : catalog_->all()) {
+        drop_if_idle(*index);
+        if (index->is_dropped() && deps_.clock.steady_us() - now_us > kSliceUs) return;
     }
     next_check_us_ = now_us + kIntervalUs;
 }
@@ -135,15 +137,17 @@ void SearchService::drop_if_idle(search::Index& index) {
     const search::Definition& definition = index.definition();
     const std::int64_t idle_ms = deps_.keyspace.now() - std::max(index.last_used_ms, primary_since_ms_);
     if (definition.idle_seconds == 0 || idle_ms / 1000 < definition.idle_seconds) return;
+    const auto keep = [&](Bytes cause) {
+        log_warning("The temporary index {} is kept for another idle period: {}",
+                    user_data(keel::quoted(definition.name)), cause);
+        index.last_used_ms = deps_.keyspace.now();
+    };
+    if (!may_write()) return keep("writes are refused or paused, so clients may be unable to use it");
+    if (!may_delete()) return;
     const Result<std::vector<std::string>> documents = search::check_deletable(deps_.keyspace, index, deps_.settings)
                                                            ? search::list_documents(deps_.keyspace, index)
                                                            : std::vector<std::string>{};
-    if (!documents) {
-        log_warning("The temporary index {} is kept for another idle period: {}",
-                    user_data(keel::quoted(definition.name)), documents.error().text());
-        index.last_used_ms = deps_.keyspace.now();
-        return;
-    }
+    if (!documents) return keep(documents.error().text());
     log_notice("Dropping the temporary index {} of database {} and deleting {} documents: it was not used for {} s",
                user_data(keel::quoted(definition.name)), index.db().index(), documents->size(),
                definition.idle_seconds);

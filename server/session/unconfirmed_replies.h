@@ -38,6 +38,7 @@ class UnconfirmedReplies {
         std::uint32_t replies = 1;
         std::int64_t since_us = 0;                // 0: the timeout has not started
         std::shared_ptr<const KeyLoad> commit{};  // has a timeout of its own
+        std::shared_ptr<bool> is_lost{};          // see watch_next()
 
         [[nodiscard]] std::int64_t deadline_us() const { return since_us + std::int64_t{1000} * timeout_ms; }
     };
@@ -56,9 +57,11 @@ class UnconfirmedReplies {
     void add(Hold hold);
     // Precedes the add() of the same reply.
     void add_commit(std::uint64_t begin, std::uint64_t end, std::shared_ptr<const KeyLoad> commit);
+    // The result becomes true if an error replaces the reply of the next add().
+    [[nodiscard]] std::shared_ptr<const bool> watch_next();
     void start_timeouts(std::int64_t now_us);
     [[nodiscard]] Hold first() const;
-    void fail_first() { holds_[first_].has_failed = true; }
+    void fail_first();
     void confirm_first() { holds_[first_].level = ConsistencyLevel::eventual; }
     void remove_first();
     // Earlier output has grown by `bytes`, modulo 2^64. O(1)
@@ -69,6 +72,7 @@ class UnconfirmedReplies {
     std::vector<Hold> holds_;  // from first_ on; their positions lack shift_
     std::size_t first_ = 0;
     std::uint64_t shift_ = 0;
+    std::shared_ptr<bool> is_next_lost_;
 };
 
 }  // namespace keel

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A TEMPORARY index deletes its documents, but only when that was asked for and permitted."""
 import concurrent.futures
+import time
 
 from backups import SERVER_CONFIG, address
 from indexes import documents, names, run
@@ -41,6 +42,18 @@ def test_any_command_is_a_use_and_the_drop_is_logged(start):
         wait_for(lambda: run(c, *uses) and "unused" not in names(c), 30)
         assert (names(c), c("DBSIZE")) == (list("abcd"), 0)
     server.wait_log("of database 0 and deleting 3 documents")
+
+
+def test_an_idle_period_that_ends_while_writes_are_refused_starts_again(start):
+    server = start()
+    with server.client() as c:
+        started = time.monotonic()
+        run(c, "MULTI", temporary("i", 1), *documents(3), "CONFIG SET min-replicas-to-write 1", "EXEC")
+        assert code(c("HSET", "doc:0", "n", 5)) == "NOREPLICAS"
+        server.wait_log("is kept for another idle period")
+        run(c, "CONFIG SET min-replicas-to-write 0")
+        wait_for(lambda: c("DBSIZE") == 0, 30)
+        assert time.monotonic() - started > 1.9
 
 
 def test_a_slow_restore_copies_all_documents_but_not_the_index(start, archive):

@@ -139,17 +139,20 @@ Status ft_aggregate(Context& cx) { return run_parsed_query(cx, read_aggregate_qu
 Status ft_hybrid(Context& cx) { return run_parsed_query(cx, read_hybrid_query); }
 
 Status ft_cursor_read(Context& cx) {
-    KEEL_TRY(std::shared_ptr<Index> index, next_queried_index(cx));
+    KEEL_TRY(const std::shared_ptr<Index> index, next_queried_index(cx));
     const auto id = cx.args.next<Cursors::Id>();
     KEEL_TRY(const std::size_t count,
              cx.args.accept("COUNT") ? aggregation::take_count(cx.args, "COUNT", INT64_MAX) : 0);
     KEEL_TRY(cx.args.done());
 
     Cursors& cursors = live_cursors(cx);
-    KEEL_TRY(const Cursors::State state, cursors.take(*index, id, cursors.user_of(cx)));
+    KEEL_TRY(const Cursors::State state, cursors.take(*index, id, cursors.user_of(cx), cursors.watch_reply(cx)));
     const std::size_t max_rows = count != 0 ? count : state->plan().cursor->page_rows;
-    return run_query(cx, std::move(index), state->plan().options.timeout_ms,
-                     NextPage{cursors, cx.clock, id, state, max_rows}, state->reader());
+    Status status = run_query(cx, index, state->plan().options.timeout_ms,
+                              NextPage{cursors, cx.clock, id, state, max_rows}, state->reader());
+    // A complete page can still exceed the output limit.
+    if (!status) std::ignore = cursors.close(*index, id, cursors.user_of(cx));
+    return status;
 }
 
 Status ft_cursor_del(Context& cx) {

@@ -68,10 +68,17 @@ Cursors::Id Cursors::open(const Index& index, Bytes user, const State& state, st
     return id;
 }
 
-Result<Cursors::State> Cursors::take(const Index& index, Id id, Bytes user) {
+Result<Cursors::State> Cursors::take(const Index& index, Id id, Bytes user, LossFlag is_page_lost) {
     Cursor* cursor = find(index, id);
     if (cursor == nullptr || cursor->user != user) return kCursorNotFound;
     if (cursor->idle_state == nullptr) return kCursorIsBusy;
+    std::vector<LossFlag>& pages = cursor->unconfirmed_pages;
+    if (std::ranges::any_of(pages, [](const LossFlag& is_lost) { return *is_lost; })) {
+        cursor->idle_state.reset();
+        return kCursorNotFound;
+    }
+    std::erase_if(pages, [&](const LossFlag& is_lost) { return is_lost.use_count() == 1 || is_lost == is_page_lost; });
+    if (is_page_lost != nullptr) pages.push_back(std::move(is_page_lost));
     return std::exchange(cursor->idle_state, nullptr);
 }
 

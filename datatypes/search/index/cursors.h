@@ -5,13 +5,15 @@
 //     open() ─> idle ── take() ─> being read ── put_back() ─> idle
 //
 // Invariant: while a cursor is being read, only that command owns its aggregation. So a command that ends in any other
-// way than put_back(), such as by an error or a disconnection, also ends the cursor.
+// way than put_back(), such as by an error or a disconnection, also ends the cursor. So does a page that is later
+// replaced by UNCERTAIN, because a repeated read would skip it.
 #pragma once
 
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "protocol/base/result.h"
 
@@ -33,6 +35,8 @@ class Cursors {
   public:
     using Id = std::int64_t;
     using State = std::shared_ptr<aggregation::Aggregation>;
+    // Becomes true if an error replaces a reply. Null if that cannot happen.
+    using LossFlag = std::shared_ptr<const bool>;
 
     struct Usage {
         std::size_t count = 0;
@@ -46,7 +50,7 @@ class Cursors {
     // Whether a cursor of `bytes` may be opened. `maxmemory` is 0 if there is none.
     Status check_room(const Index& index, std::size_t bytes, std::uint64_t maxmemory) const;
     Id open(const Index& index, Bytes user, const State& state, std::size_t bytes, std::int64_t expires_us);
-    Result<State> take(const Index& index, Id id, Bytes user);
+    Result<State> take(const Index& index, Id id, Bytes user, LossFlag is_page_lost);
     // Does nothing if the cursor was closed meanwhile.
     void put_back(const Index& index, Id id, std::int64_t expires_us);
     Status close(const Index& index, Id id, Bytes user);
@@ -55,6 +59,7 @@ class Cursors {
 
     // The name of the ACL user of a request.
     std::function<Bytes(const Context&)> user_of = [](const Context&) { return Bytes{}; };
+    std::function<LossFlag(const Context&)> watch_reply = [](const Context&) { return LossFlag{}; };
 
   private:
     struct Cursor {
@@ -63,6 +68,7 @@ class Cursors {
         std::size_t bytes;
         State idle_state{};
         std::int64_t expires_us = 0;
+        std::vector<LossFlag> unconfirmed_pages{};
     };
 
     // Null if it has ended.
