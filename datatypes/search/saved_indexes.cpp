@@ -211,6 +211,13 @@ Result<SavedIndex::Commands> SavedIndex::commands() const {
     return all;
 }
 
+Result<SavedIndex::Commands> SavedIndex::commands_to_send() const {
+    KEEL_TRY(Commands all, commands());
+    std::vector<Bytes>& first = all.front();
+    if (first[0] == kCreateCommand && first[2] == "SKIPINITIALSCAN") first.erase(first.begin() + 2);
+    return all;
+}
+
 bool has_definitions(const Keyspace& keyspace) { return keyspace.search != nullptr && !keyspace.search->is_empty(); }
 
 std::vector<std::string> save_definitions(const Keyspace& keyspace) {

@@ -53,6 +53,8 @@ struct SavedIndex {
     [[nodiscard]] static SavedIndex parse(Bytes value);
     // Of a definition: one FT.CREATE, then any FT.ALIASADD and FT.SYNUPDATE, all for this index.
     [[nodiscard]] Result<Commands> commands() const;
+    // The same for a running server. Like a snapshot, they index the keys that it has.
+    [[nodiscard]] Result<Commands> commands_to_send() const;
 
     std::uint8_t version = 0;
     std::uint32_t db = 0;

@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 import aof
+from backups import SERVER_CONFIG, address
 from group import digest
 from indexes import count, metric, names, run
 from keel import BINARY, both_snapshot_methods, keel_only, plain_only, wait_for
@@ -90,6 +91,19 @@ def test_a_temporary_index_of_redis_deletes_no_keys(start):
         run(c, "HSET doc:2 t x", "HSET TEMPORARY t x")
         assert count(c, "x", "j") == 2
         assert run(c, "FT.DROPINDEX i", "FT.DROPINDEX j", "DBSIZE")[-1] == 3
+
+
+def test_skipinitialscan_is_imported_but_not_sent_to_a_running_server(start, archive):
+    base = snapshot(module_aux("ft_index0", 24, [index(24, "i", [TEXT], DEFAULT_FLAGS | 0x1000)]))
+    server, destination = load_aof(lambda config: start({**SERVER_CONFIG, **config}), base, []), start()
+    with server.client() as c:
+        assert count(c) == 1 and "SKIPINITIALSCAN" in c("FT.DROPINDEX", "i", "DD")
+        run(c, "SAVE")
+    assert "SKIPINITIALSCAN" not in run_tool("keel-check-rdb", "--search-commands", server.file("dump.rdb"))
+    archive.run(server).stop()
+    with destination.client() as c:
+        archive.command("restore", "--into", address(destination))
+        assert count(c) == 1 and c("FT.DROPINDEX", "i", "DD") == "OK"
 
 
 STREAM = [line.split() for line in """HSET doc:1 t car n 5; HSET doc:2 t bus

@@ -242,6 +242,15 @@ def test_dd_deletes_exactly_the_documents(server, c, is_built):
     assert sorted(c("KEYS", "*")) == [b"doc:0", b"doc:invalid", b"doc:string", b"other"]
 
 
+@pytest.mark.parametrize("scan", ["DEBUG RELOAD", "FT.ALTER i SCHEMA ADD g TAG", "FT.SYNUPDATE i group a b"])
+def test_dd_keeps_the_keys_that_skipinitialscan_left_out(c, scan):
+    create = "FT.CREATE i SKIPINITIALSCAN SCHEMA n NUMERIC"
+    run(c, "HSET old n 1", create, "HSET new n 2", "FT.DROPINDEX i DD", create, scan)
+    assert count(c) == 1
+    assert "SKIPINITIALSCAN" in c("FT.DROPINDEX", "i", "DD") and "SKIPINITIALSCAN" in c("FT.DROP", "i")
+    assert run(c, "FT.DROPINDEX i", "KEYS *")[1] == [b"old"]
+
+
 def test_deleted_documents_reach_the_feed_and_the_replica(start):
     config = {"namespace": "docs doc: feed changes"}
     server = primary(start, config)
@@ -309,3 +318,35 @@ def test_queries_have_the_level_of_the_client_or_of_the_namespace(start):
         with unconfirmed(*servers):
             assert [(request, code(c(*request))) for request, _ in cases] == cases
     together(*servers)
+
+
+# ---- Lost pages of cursors
+
+def open_cursor(client):
+    return run(client, "FT.AGGREGATE i * LOAD 1 pad SORTBY 1 @n WITHCURSOR COUNT 1")[0][1]
+
+
+def test_an_uncertain_page_ends_only_its_cursor(start):
+    servers = voter_group(start, AOF)
+    read = ["CONSISTENCY", "QUORUM", "FT.CURSOR", "READ", "i"]
+    with servers[0].client() as c, servers[0].client() as other:
+        run(c, CREATE, *documents(9))
+        kept, *lost = [open_cursor(c) for _ in range(5)]
+        run(c, [*read, kept], "CONFIG SET consistency-timeout 50")
+        with unconfirmed(*servers):
+            replies = c.pipeline([[*read, lost[0]], [*read, lost[1]]])
+            replies.append(c.pipeline([["MULTI"], [*read, lost[2]], ["EXEC"]])[-1])
+            set_delay(c, 1000)
+            replies.append(c(*read, lost[3]))
+        assert list(map(code, replies)) == ["UNCERTAIN"] * 4
+        assert [other("FT.CURSOR", "READ", "i", cursor) for cursor in lost] == [Error("Cursor not found")] * 4
+        assert other("FT.CURSOR", "READ", "i", kept) == [[9, [b"n", b"2"]], kept]
+
+
+def test_a_page_above_the_output_limit_ends_its_cursor(start):
+    with start().client() as c:
+        run(c, CREATE, *documents(3), ["HSET", "doc:1", "pad", "x" * 200_000],
+            ["CONFIG", "SET", "client-output-buffer-limit", "normal 100kb 0 0"])
+        read = ["FT.CURSOR", "READ", "i", open_cursor(c)]
+        assert "reply would be larger" in c.pipeline([["MULTI"], read, ["EXEC"]])[-1][0]
+        assert c(*read) == Error("Cursor not found")

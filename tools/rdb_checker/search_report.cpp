@@ -16,7 +16,7 @@ void SearchReport::add(Bytes name, Bytes value) {
         notes.push_back(
             fmt::format("[warning] keel cannot use the search index {}: {}", keel::quoted(saved.name), error.text()));
     };
-    const Result<search::SavedIndex::Commands> all = saved.commands();
+    const Result<search::SavedIndex::Commands> all = saved.commands_to_send();
     if (!all) return warn(all.error());
     const auto arguments = std::span{all->front()}.subspan(1);
     if (name == search::kDictionaryField) {

@@ -10,6 +10,10 @@ namespace keel::search {
 
 namespace {
 
+constexpr ErrorText kMayHaveSkippedKeys{
+    "ERR The index may now contain keys that SKIPINITIALSCAN left out, so its documents cannot be deleted with it. "
+    "Drop it without them. To delete all matching keys, then create it without SKIPINITIALSCAN and use DD"};
+
 enum class DropMode : std::uint8_t { keep_documents, delete_if_temporary, delete_documents };
 
 // The prefixes of an unsupported index are unknown, so the user needs all keys.
@@ -20,6 +24,10 @@ Status check_drop(const Context& cx, bool deletes) {
     const std::shared_ptr<Index> index = catalog.find(cx.db(), name);
     if (index == nullptr || !deletes) return {};
     KEEL_TRY(require_access(cx, index->definition(), Use::rm | Use::erase));
+    // A key that moves to another shard is indexed there.
+    const bool may_have_older_keys = index->has_started_scan() || cx.shards != nullptr;
+    if (index->definition().skipped_initial_scan && may_have_older_keys && !cx.args.logged())
+        return kMayHaveSkippedKeys;
     return check_deletable(cx.keyspace, *index, cx.settings);
 }
 

@@ -96,6 +96,7 @@ bool Index::is_current() const {
 void Index::start_scan() {
     scan_cursor_ = db_.size() == 0 ? std::nullopt : std::optional<std::uint64_t>{0};
     scanned_keys_ = 0;
+    has_started_scan_ = true;
     is_scan_replayed_ = keyspace_.due_keys == DueKeys::show;
 }
 

@@ -58,6 +58,8 @@ class Index {
 
     [[nodiscard]] bool is_dropped() const { return is_dropped_; }
     [[nodiscard]] bool is_scanning() const { return scan_cursor_.has_value(); }
+    // Also true for an index from a snapshot.
+    [[nodiscard]] bool has_started_scan() const { return has_started_scan_; }
     [[nodiscard]] double scanned_share() const;
     [[nodiscard]] std::size_t pending_keys() const { return backlog_.size() + loading_.size() + (job_ ? 1 : 0); }
     [[nodiscard]] std::size_t pending_vectors() const;
@@ -144,6 +146,7 @@ class Index {
     std::size_t postponed_jobs_ = 0;
     UnixMs awaited_ms_ = 0;
     std::size_t reported_garbage_ = 0;  // to the Catalog
+    bool has_started_scan_ = false;
     bool is_scan_replayed_ = false;
     std::size_t awaited_steps_ = 0;  // since the index was last current
     UnixMs expired_until_ = 0;       // stored keys or fields were left out as of this time

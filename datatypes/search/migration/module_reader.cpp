@@ -154,6 +154,7 @@ void read_field(ItemCursor& in, unsigned version, Arguments& out) {
 // ---- Indexes
 
 void read_index_options(ItemCursor& in, unsigned version, std::uint64_t flags, Arguments& out) {
+    if ((flags & kSkippedScan) != 0) out.emplace_back("SKIPINITIALSCAN");
     append(out, {"ON", in.text()});
     in.expect(equal_nocase(out.back(), "HASH") || equal_nocase(out.back(), "JSON"));
     Arguments prefixes;

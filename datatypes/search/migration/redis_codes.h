@@ -24,6 +24,7 @@ enum IndexFlag : std::uint64_t {
     kManyTextFields = 0x80,
     kSynonyms = 0x100,
     kTemporary = 0x200,
+    kSkippedScan = 0x1000,
     kHasPaths = 0x4000,
     kHasVectors = 0x8000,
     kHasSuffixes = 0x10000,

@@ -94,6 +94,7 @@ std::optional<FieldId> Definition::find_field(Bytes field_name) const {
 
 std::vector<std::string> Definition::to_arguments() const {
     ArgumentList out{name};
+    add_flag(out, "SKIPINITIALSCAN", skipped_initial_scan);  // first: see SavedIndex::commands_to_send()
     add_option(out, "ON", is_json ? "JSON" : "HASH");
     add_list(out, "PREFIX", prefixes);
     add_option(out, "FILTER", filter);

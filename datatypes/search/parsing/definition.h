@@ -83,6 +83,7 @@ struct Definition {
     double score = 1;
     StopWords stop_words;
     std::int64_t idle_seconds = 0;  // TEMPORARY
+    bool skipped_initial_scan = false;
     bool has_offsets = true;
     bool has_highlighting = true;
     bool has_field_masks = true;

@@ -45,7 +45,7 @@ Status read_schema(Args& args, Definition& definition) {
 bool accept_index_flag(Args& args, DefinitionRequest& request) {
     Definition& definition = request.definition;
     if (args.accept("SKIPINITIALSCAN"))
-        request.skips_scan = true;
+        request.skips_scan = definition.skipped_initial_scan = true;
     else if (args.accept("MAXTEXTFIELDS"))
         definition.has_many_text_fields = true;
     else if (args.accept("NOOFFSETS"))

@@ -25,7 +25,7 @@ bool is_temporary(const search::SavedIndex& index) {
 
 // Returns false if the index exists.
 Result<bool> create_index(client::Connection& server, const search::SavedIndex& index) {
-    KEEL_TRY(const search::SavedIndex::Commands commands, index.commands());
+    KEEL_TRY(const search::SavedIndex::Commands commands, index.commands_to_send());
     for (const std::vector<Bytes>& command : commands) {
         KEEL_TRY(const ReplyValue reply, server.send(client::Command(command.begin(), command.end())));
         if (!reply.is_error() || reply.text.ends_with("Alias already exists")) continue;
