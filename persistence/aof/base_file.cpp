@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "persistence/aof/base_file.h"
 
+#include <fmt/core.h>
+
+#include <array>
 #include <string>
 
 #include "datatypes/search/saved_indexes.h"
@@ -12,6 +15,20 @@
 #include "protocol/resp/request_writer.h"
 
 namespace keel::aof {
+
+namespace {
+
+// Also true if the file is unreadable, which the replay reports.
+bool is_begun_by_other_server(FileSystem& files, const std::string& path) {
+    const auto file = files.open_read(path);
+    if (!file) return true;
+    std::array<char, Chain::kStart.size()> buffer{};
+    if (!(*file)->read(buffer)) return true;
+    const Bytes start{buffer.data(), buffer.size()};
+    return !Chain::kStart.starts_with(start.substr(0, start.find('\0')));
+}
+
+}  // namespace
 
 Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& settings, std::int64_t now_s) {
     if (stream.plan().dialect) {
@@ -58,6 +75,24 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
         return out.status();
     }));
     return out.finish();
+}
+
+Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, const Manifest& manifest) {
+    const std::optional<LogFile>& base = manifest.base();
+    if (!base || !manifest.sealed()) return {};
+    // Without the RDB preamble, the first base of Redis is normally empty.
+    if (!base->name.ends_with(".base.rdb") && base->seq == 1) return {};
+    const std::string directory = folder_of(manifest_path);
+    const std::string path = join_path(directory, base->name);
+    if (files.underlying().size(path).value_or(1) != 0) return {};
+    // keel also adds its checksum when it updates the manifest of another server.
+    const std::vector<LogFile>& later = manifest.incremental();
+    if (!later.empty() && is_begun_by_other_server(files, join_path(directory, later.front().name))) return {};
+    return Error{fmt::format(
+        "The AOF base file {} is empty, so the data from before the last rewrite is missing. Restore the file. On a "
+        "replica, you can move the AOF directory away instead. To load only the later writes, delete the line "
+        "#KEEL-MANIFEST from {}",
+        path, manifest_path)};
 }
 
 bool is_empty_rdb_base(FileSystem& files, const std::string& path) {

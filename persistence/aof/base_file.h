@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "conf/settings/aof.h"
+#include "persistence/aof/manifest.h"
 #include "persistence/file_system.h"
 #include "persistence/rdb/snapshot_stream.h"
 
@@ -14,7 +15,11 @@ namespace keel::aof {
 // A stream with SnapshotContent::as_payloads is written as commands, which holds the payload of one key in memory at a time.
 Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& settings, std::int64_t now_s);
 
-// Whether the file is named *.base.rdb and has no bytes. It has probably lost its data, but cannot be refused: Redis 7.0
+// Fails if keel wrote the base file, which then had contents, and it is empty now. The incremental files alone would
+// load as a part of the data, with the replication offset of all of it.
+[[nodiscard]] Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, const Manifest& manifest);
+
+// Whether the file is named *.base.rdb and has no bytes. It has probably lost its data, but not certainly: Redis 7.0
 // writes one if aof-use-rdb-preamble is enabled during the rewrite of an empty dataset.
 [[nodiscard]] bool is_empty_rdb_base(FileSystem& files, const std::string& path);
 

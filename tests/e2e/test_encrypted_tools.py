@@ -184,8 +184,19 @@ def test_a_truncated_snapshot_is_not_called_empty(start, saved, directory, tmp_p
     assert server.wait_exit() == 1 and expected in server.stderr()
 
 
-def test_an_empty_base_gets_a_warning(saved, directory):
+def test_a_complete_snapshot_that_is_padded_with_zeros_is_decrypted(saved, directory, tmp_path):
+    snapshot = directory / "dump.rdb"
+    check("rdb", "--key-file", saved.keys, "--decrypt", tmp_path / "exact", snapshot)
+    os.truncate(snapshot, snapshot.stat().st_size + 512)
+    check("rdb", "--key-file", saved.keys, "--decrypt", tmp_path / "padded", snapshot)
+    assert (tmp_path / "padded").read_bytes() == (tmp_path / "exact").read_bytes()
+
+
+def test_an_empty_base_is_an_error_unless_redis_may_have_written_it(saved, directory):
     os.truncate(max(directory.rglob("*.base.rdb")), 0)
+    assert "last rewrite is missing" in check("aof", "--key-file", saved.keys, "--no-replay", directory, status=1).stdout
+    manifest = directory / aof.FOLDER / "appendonly.aof.manifest"
+    manifest.write_text(manifest.read_text().partition("#KEEL-MANIFEST")[0])
     assert "Data may be missing" in check("aof", "--key-file", saved.keys, "--no-replay", directory).stdout
 
 

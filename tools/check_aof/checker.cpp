@@ -161,6 +161,10 @@ bool Checker::check_log() {
     }
     const std::string folder = folder_of(options_.path);
     if (!may_go_on(folder)) return false;
+    if (const Status complete = aof::refuse_emptied_base(files_, options_.path, *manifest); !complete) {
+        trouble_ = complete.error().text();
+        return false;
+    }
     const auto& incremental = manifest->incremental();
     if (const auto& base = manifest->base()) {
         const std::string path = join_path(folder, base->name);

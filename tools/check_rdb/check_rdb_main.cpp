@@ -20,5 +20,5 @@ int main(int count, char** words) {
     keel::check_rdb::Checker checker{files, clock, *options, stdout, stderr};
     const int status = checker.run();
     if (options->decrypt_to.empty() || options->help) return status;
-    return keel::check_rdb::decrypt_file(files, options->path, options->decrypt_to) ? status : 1;
+    return keel::check_rdb::decrypt_file(files, options->path, options->decrypt_to, status == 0) ? status : 1;
 }

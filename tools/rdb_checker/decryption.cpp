@@ -23,7 +23,7 @@ Status copy_and_sync(ReadFile& from, AppendFile& to) {
     }
 }
 
-// The copy has no trace of an incomplete write, so `may_be_torn` is only for a file that startup would truncate.
+// The copy has no trace of an incomplete write, so `may_be_torn` is only for a file that startup would load.
 Status write_plain_file(FileSystem& files, const std::string& path, const std::string& target, bool may_be_torn) {
     FileSystem& disk = files.underlying();
     KEEL_TRY(const bool exists, disk.exists(target));
@@ -95,9 +95,10 @@ bool use_key_file(encryption::EncryptedFileSystem& files, const std::string& key
     return true;
 }
 
-bool decrypt_file(FileSystem& files, const std::string& path, const std::string& target) {
+bool decrypt_file(FileSystem& files, const std::string& path, const std::string& target, bool is_complete) {
     ::umask(S_IRWXG | S_IRWXO);
-    return report_decryption(write_plain_file(files, path, target, path.ends_with(".incr.aof")), path, target);
+    const bool may_be_torn = is_complete || path.ends_with(".incr.aof");
+    return report_decryption(write_plain_file(files, path, target, may_be_torn), path, target);
 }
 
 bool decrypt_aof(FileSystem& files, const std::string& manifest_path, const std::string& target_directory) {

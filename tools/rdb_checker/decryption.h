@@ -20,7 +20,9 @@ void use_key_of(encryption::EncryptedFileSystem& files, const std::string& path)
 
 // Does nothing for an empty path.
 [[nodiscard]] bool use_key_file(encryption::EncryptedFileSystem& files, const std::string& key_file);
-[[nodiscard]] bool decrypt_file(FileSystem& files, const std::string& path, const std::string& target);
+// `is_complete`: the check has found the end of the data, so an incomplete write or zeros after it do not matter.
+[[nodiscard]] bool decrypt_file(FileSystem& files, const std::string& path, const std::string& target,
+                                bool is_complete = false);
 [[nodiscard]] bool decrypt_aof(FileSystem& files, const std::string& manifest_path,
                                const std::string& target_directory);
 
