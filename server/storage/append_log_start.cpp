@@ -94,6 +94,7 @@ Status AppendLog::load() {
     KEEL_TRY(log.folder().upgrade(manifest));
     if (manifest.empty()) name_other_logs();
     if (manifest.empty() || !prefers_log(manifest)) return begin_with_data(std::move(manifest));
+    KEEL_TRY(aof::refuse_emptied_base(files_, log.folder().manifest_path(), manifest));
     std::uint64_t bytes = 0;  // a file that is missing is the replay's to tell
     for (const aof::LogFile& file : manifest.files()) bytes += files_.size(log.folder().path_of(file.name)).value_or(0);
     const LoadingScope loading{deps_.loading, bytes};

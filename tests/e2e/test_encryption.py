@@ -180,6 +180,34 @@ def test_startup_does_not_append_writes_to_a_stale_file(start, keys, ring):
     assert call(crash(server), "DBSIZE") == 6 and incremental(server).endswith(".2.incr.aof")
 
 
+@pytest.mark.parametrize("ring, suffix, writes", [([A], "rdb", True), ([A], "aof", False), ([], "rdb", False), ([], "aof", True)])
+def test_a_base_that_has_lost_its_contents_stops_startup(saved, keys, ring, suffix, writes):
+    server = saved(keys(*ring), {"aof-use-rdb-preamble": "yes" if suffix == "rdb" else "no"})
+    call(server, "BGREWRITEAOF")
+    rewritten(server)
+    if writes:
+        plant(server, "later")
+    kill(server)
+    base = server.file(FOLDER + "/appendonly.aof.2.base." + suffix)
+    os.truncate(base, 0)
+    assert base + " is empty" in refusal(server, keys(*ring))
+
+
+@pytest.mark.parametrize("number, commands", [(1, b""), (2, encode("SET", "old", 1))], ids=["new", "rewritten"])
+def test_the_empty_base_of_redis_loads_after_keel_has_updated_the_manifest(start, tmp_path, number, commands):
+    directory, stem = tmp_path / FOLDER, f"appendonly.aof.{number}"
+    directory.mkdir()
+    (directory / f"{stem}.base.aof").touch()
+    (directory / f"{stem}.incr.aof").write_bytes(commands)
+    manifest = directory / "appendonly.aof.manifest"
+    manifest.write_text(f"file {stem}.base.aof seq {number} type b\nfile {stem}.incr.aof seq {number} type i\n")
+    server = start(settings("", {"dir": tmp_path, "save": '""', "rdb-key-save-delay": STALL_US, "appendfsync": "always"}))
+    assert call(server, "SET", "new", 1) == "OK"
+    call(server, "BGREWRITEAOF")
+    wait_for(lambda: "#KEEL-MANIFEST" in manifest.read_text())
+    assert call(restart_with(server, ""), "DBSIZE") == number and f"{stem}.base.aof" in manifest.read_text()
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_an_empty_base_is_reported_and_the_snapshot_is_kept(saved, keys, restarts):
     server = saved(keys(A))
@@ -188,6 +216,8 @@ def test_an_empty_base_is_reported_and_the_snapshot_is_kept(saved, keys, restart
     kill(server)
     base, snapshot = server.file(FOLDER + "/appendonly.aof.2.base.rdb"), pathlib.Path(server.file("dump.rdb")).read_bytes()
     os.truncate(base, 0)
+    manifest = pathlib.Path(server.file(FOLDER + "/appendonly.aof.manifest"))
+    manifest.write_text(manifest.read_text().partition("#KEEL-MANIFEST")[0])
     assert base + " is empty. Data may be missing" in restart_with(server, keys(B, A)).log()
     info = wait_for_status(server, "stale-files", B, A)
     assert info["aof_rewrites"] == info["rdb_saves"] == "0"
