@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/settings/network.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
 #include "persistence/tier/value_image.h"
 #include "protocol/base/check.h"
@@ -315,6 +316,33 @@ void Tier::finish_loading() {
     make_room(pressure().headroom() / 2);
     has_loaded_ = false;
     segments_.set_loading(false);
+}
+
+void Tier::fit_namespaces() {
+    const Namespaces* const namespaces = shared_.keyspace.namespaces();
+    if (namespaces == nullptr || !is_on()) return;
+    for (const auto& space : namespaces->named()) {
+        if (space->is_over_limit()) fit_namespace(*space);
+    }
+}
+
+// At most one pass over its database.
+void Tier::fit_namespace(const Namespace& space) {
+    constexpr std::uint64_t kBatchBytes = 1U << 20U;
+    const auto may_cool_more = [this] {
+        const tier::Pressure now = pressure();
+        return !now.is_disk_blocked() && now.disk_free_bytes > 0 && !is_writing_overdue();
+    };
+    log_notice("Moving values of namespace '{}' to the tier, because it is over its maxmemory", space.settings().name);
+    const std::uint64_t target_bytes = tier::namespace_target_bytes(space.settings().max_bytes);
+    std::uint64_t segment = 0;
+    while (segment != KeyTable::kNoSegment && space.bytes() > target_bytes && may_cool_more()) {
+        do segment = walk_.cool_namespace(space, segment, may_cool_more);
+        while (segment != KeyTable::kNoSegment && pending_bytes() < kBatchBytes);
+        do advance_jobs();
+        while (wait_for_a_job());
+        if (shared_.keyspace.changes.has_records()) shared_.keyspace.changes.report(ChangeCause::load);
+    }
 }
 
 void Tier::make_room(std::int64_t margin_bytes) {

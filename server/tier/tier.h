@@ -38,6 +38,9 @@ class Tier final : public cold::Store {
 
     static Status check_settings(const SettingsView& settings);
     Status apply_settings();
+    // After loading at startup: cools values of the namespaces above their limit, and blocks meanwhile. Other values are
+    // hot than before the restart, which must neither evict keys nor stop writes.
+    void fit_namespaces();
 
     // In place of Command::run().
     Status run(Context& cx, const Call& call);
@@ -101,6 +104,7 @@ class Tier final : public cold::Store {
     void make_room(std::int64_t margin_bytes = 0);
     void spare_written_value();
     void finish_loading();
+    void fit_namespace(const Namespace& space);
     // For tier-always.
     void cool_named_keys();
     void cool_all_keys();

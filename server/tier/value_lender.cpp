@@ -4,10 +4,24 @@
 #include <algorithm>
 #include <bit>
 
+#include "datatypes/keyspace/database_namespaces.h"
 #include "protocol/base/check.h"
 #include "server/session/session.h"
 
 namespace keel::tier {
+
+namespace {
+
+// A namespace's own limit cools no value. So if it cannot evict, its writers would get OOM because of a read.
+bool would_fill_namespace(const Database& db, Bytes key, std::uint64_t added_bytes) {
+    if (db.namespaces() == nullptr) return false;
+    const Namespace& space = db.namespaces()->of(key);
+    const std::uint64_t max_bytes = space.settings().max_bytes;
+    return max_bytes != 0 && space.candidates().empty() &&
+           space.bytes() + added_bytes > namespace_target_bytes(max_bytes);
+}
+
+}  // namespace
 
 Status ValueLender::run(Context& cx, const Call& call) {
     const Command& command = *call.command;
@@ -50,7 +64,9 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     // OBJECT ENCODING does not count as an access.
     const bool is_access = !static_cast<const Session*>(cx.caller)->no_touch && cx.command->parent() == nullptr;
     const bool is_large_collection = stored.is_large() && value.get().type != Type::string;
-    if (only_reads && !(is_access && should_promote(key.hash, bytes, is_large_collection))) {
+    const bool may_promote =
+        is_access && (is_large_collection || !would_fill_namespace(cx.db(), key.text, loaded.bytes));
+    if (only_reads && !(may_promote && should_promote(key.hash, bytes, is_large_collection))) {
         loaded.loans.push_back({key, cold::Ref{stored}});
     } else {
         ++shared_.counters.promoted;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/keyspace/database_namespaces.h"
 #include "datatypes/keyspace/feed_keys.h"
 #include "protocol/base/check.h"
 
@@ -31,6 +32,19 @@ void VictimWalk::step(double share, absl::FunctionRef<bool()> wants_more) {
     if (has_found_enough()) is_exhausted_ = false;
 }
 
+std::uint64_t VictimWalk::cool_namespace(const Namespace& space, std::uint64_t segment,
+                                         absl::FunctionRef<bool()> wants_more) {
+    Database& db = shared_.keyspace.db(space.settings().db);
+    segment = db.table().empty() ? KeyTable::kNoSegment : db.table().segment_from(segment);
+    if (segment == KeyTable::kNoSegment) return segment;
+    candidates_.clear();
+    collect_segment(db, segment);
+    for (const Candidate& candidate : candidates_) {
+        if (&db.namespaces()->of(candidate.entry->key()) == &space && wants_more()) cooler_.cool(db, *candidate.entry);
+    }
+    return segment + 1;
+}
+
 // False at the end of a pass.
 bool VictimWalk::collect_candidates() {
     candidates_.clear();
@@ -38,14 +52,17 @@ bool VictimWalk::collect_candidates() {
         const KeyTable& table = shared_.keyspace.db(db_).table();
         segment_ = table.empty() ? KeyTable::kNoSegment : table.segment_from(segment_);
         if (segment_ == KeyTable::kNoSegment) continue;
-        table.each_of(segment_++, [this](Entry* entry) {
-            const Database& db = shared_.keyspace.db(db_);
-            if (cold::is_on_disk(entry) || !shared_.keyspace.may_cool(db, *entry) || is_feed_value(db, *entry)) return;
-            if (const std::size_t bytes = cooler_.coolable_bytes(*entry)) candidates_.push_back({entry, bytes});
-        });
+        collect_segment(shared_.keyspace.db(db_), segment_++);
         return true;
     }
     return false;
+}
+
+void VictimWalk::collect_segment(const Database& db, std::uint64_t segment) {
+    db.table().each_of(segment, [&](Entry* entry) {
+        if (cold::is_on_disk(entry) || !shared_.keyspace.may_cool(db, *entry) || is_feed_value(db, *entry)) return;
+        if (const std::size_t bytes = cooler_.coolable_bytes(*entry)) candidates_.push_back({entry, bytes});
+    });
 }
 
 void VictimWalk::end_pass(double share) {

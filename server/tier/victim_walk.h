@@ -7,6 +7,7 @@
 
 #include <vector>
 
+#include "datatypes/keyspace/namespace.h"
 #include "server/tier/cooler.h"
 
 namespace keel::tier {
@@ -17,6 +18,9 @@ class VictimWalk {
 
     // Visits about 100 keys, and cools that share of the coolable ones, while `wants_more` returns true.
     void step(double share, absl::FunctionRef<bool()> wants_more);
+    // Cools all values of the namespace in one segment of its table. Returns where to continue, or kNoSegment.
+    [[nodiscard]] std::uint64_t cool_namespace(const Namespace& space, std::uint64_t segment,
+                                               absl::FunctionRef<bool()> wants_more);
     // A whole pass has found next to nothing. Further steps only count, until they have found enough.
     [[nodiscard]] bool is_exhausted() const { return is_exhausted_; }
     // Forgets what the last passes have found.
@@ -29,6 +33,7 @@ class VictimWalk {
         std::size_t bytes;
     };
     [[nodiscard]] bool collect_candidates();
+    void collect_segment(const Database& db, std::uint64_t segment);
     void end_pass(double share);
     [[nodiscard]] std::uint64_t score_of(const Entry& entry) const;
     void update_threshold(double share);
