@@ -4,18 +4,12 @@
 #include <algorithm>
 
 #include "conf/settings/clients.h"
+#include "datatypes/command/propagated_scripts.h"
 #include "protocol/base/number.h"
 
 namespace keel {
 
 namespace {
-
-// KEYS: the source and the destination. ARGV: the destination's database and expiry time.
-constexpr Bytes kCopyScript =
-    "if type(redis.pcall('COPY', KEYS[1], KEYS[2], 'DB', ARGV[1], 'REPLACE')) == 'number' then return end "
-    "local payload = redis.call('DUMP', KEYS[1]) "
-    "redis.call('SELECT', ARGV[1]) "
-    "redis.call('RESTORE', KEYS[2], ARGV[2], payload, 'REPLACE', 'ABSTTL')";
 
 std::string absolute_ttl_text(const Entry& entry) {
     return integer_text(entry.deadline() == kNoDeadline ? 0 : entry.deadline());
@@ -43,7 +37,7 @@ bool replicate_value(Context& cx, const Database& db, const Entry& entry) {
     return true;
 }
 
-// RESTORE is preferred: keel-backup cannot tell which keys a script uses.
+// RESTORE is preferred: keel-backup of earlier releases cannot tell which keys a script uses.
 void replicate_copy(Context& cx, Bytes source_key, const Database& target, const Entry& copy) {
     if (!cx.effects.heard()) return;
     if (fits_replica_buffers(cx, copy.value())) {

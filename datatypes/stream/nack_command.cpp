@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "datatypes/command/propagated_scripts.h"
 #include "datatypes/stream/families.h"
 #include "datatypes/stream/lookup.h"
 #include "protocol/base/number.h"
@@ -22,12 +23,6 @@ constexpr ErrorText kNackBadCount{"ERR numids must be a positive integer"};
 constexpr ErrorText kNackTooFewIds{"ERR number of IDs doesn't match numids"};
 constexpr ErrorText kNackNoIds{"ERR syntax error, expected IDS keyword"};
 constexpr ErrorText kNackRetryCount{"ERR Invalid RETRYCOUNT value, must be >= 0"};
-
-// ARGV: the group, then pairs of ID and delivery count.
-constexpr Bytes kNackScript =
-    "local k,g=KEYS[1],ARGV[1] for i=2,#ARGV,2 do local id,n=ARGV[i],ARGV[i+1] "
-    "if type(redis.pcall('XNACK',k,g,'FAIL','IDS',1,id,'RETRYCOUNT',n,'FORCE'))=='table' then "
-    "redis.call('XCLAIM',k,g,'',0,id,'TIME',0,'RETRYCOUNT',n,'FORCE','JUSTID') end end";
 
 struct NackOptions {
     bool silent = false;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/stream/replicate.h"
 
+#include "datatypes/command/propagated_scripts.h"
 #include "protocol/base/number.h"
 
 namespace keel::stream {
@@ -55,15 +56,11 @@ void replicate_in_script(Context& cx, Bytes script, Bytes command, Bytes key, st
 }  // namespace
 
 void replicate_if_known(Context& cx, Bytes command, Bytes key, std::span<const Bytes> words) {
-    // The error is "Unknown Redis command called from script" in Redis and keel, and lacks "Redis" in Valkey.
-    constexpr Bytes kScript =
-        "local r=redis.pcall(ARGV[1],KEYS[1],unpack(ARGV,2)) "
-        "if type(r)=='table' and r.err and not r.err:find('Unknown .*command') then return r end";
-    replicate_in_script(cx, kScript, command, key, words);
+    replicate_in_script(cx, kCallIfKnownScript, command, key, words);
 }
 
 void replicate_ignoring_errors(Context& cx, Bytes command, Bytes key, std::span<const Bytes> arguments) {
-    replicate_in_script(cx, "redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))", command, key, arguments);
+    replicate_in_script(cx, kCallIgnoringErrorsScript, command, key, arguments);
 }
 
 void replicate_idmp_limits(Context& cx, Bytes key, IdmpLimits limits) {

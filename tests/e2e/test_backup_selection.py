@@ -148,6 +148,36 @@ def test_an_rdb_file_has_the_state_or_the_selected_keys(start, archive, tmp_path
     backups.assert_same_data(expected, backups.record(peer).data)
 
 
+def test_an_rdb_file_of_one_database_has_no_index_of_another(start, archive, tmp_path):
+    server = start(SERVER_CONFIG)
+    execute(server, "FT.CREATE wanted SCHEMA t TEXT; HSET k t a; SELECT 3; FT.CREATE other SCHEMA t TEXT")
+    archive.run(server).stop()
+    archive.command("restore", "--rdb", tmp_path / "dump.rdb", "--db", 0, "--to-db", 3)
+    with start({"dir": tmp_path}).client() as c:
+        assert c("FT._LIST") == [] and c("SELECT", 3) == "OK" and len(c("FT._LIST")) == 1
+
+
+def test_commands_that_are_propagated_as_scripts_have_known_keys(start, archive):
+    server, destination = start({**SERVER_CONFIG, "client-output-buffer-limit": "replica 2mb 0 0"}), start()
+    writer = archive.run(server)
+    execute(server, "XADD a IDMP p 1 * f v; XADD w 1-1 f v; XGROUP CREATE w g 0; XNACK w g FAIL IDS 1 1-1 RETRYCOUNT 7 FORCE;"
+                    "XCFGSET w IDMP-MAXSIZE 9; CMS.INITBYDIM large 100000 2; COPY large w2 DB 1")
+    writer.stop()
+    assert "loading all keys" not in restore_into(archive, destination, "--match", "w*").stderr
+    assert digests(destination, "*") == digests(server, "w*")
+    assert run(destination, "XPENDING", "w", "g", "-", "+", 1)[0][3] == 7
+    assert [event.command.split()[0] for event in backups.history(archive, "w")][-2:] == ["XNACK", "XCFGSET"]
+    assert [(event.db, event.kind, event.command.split()[0]) for event in backups.history(archive, "w2")] == [("1", "changed", "COPY")]
+
+
+def test_a_full_namespace_does_not_keep_other_keys_from_being_restored(start, archive):
+    server, destination = start(SERVER_CONFIG), start({"namespace": "small small: maxmemory 1mb policy noeviction"})
+    execute(server, "DEBUG POPULATE 100 small 50000; SELECT 1; SET other 1")
+    archive.run(server).stop()
+    assert "OOM namespace 'small'" in restore_into(archive, destination, status=1).stderr
+    assert digests(destination, "other") == digests(server, "other")
+
+
 def test_evictions_in_the_destination_are_reported(start, archive):
     server = start(SERVER_CONFIG)
     assert run(server, "DEBUG", "POPULATE", 3000, "key", 2000) == "OK"

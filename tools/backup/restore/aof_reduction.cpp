@@ -67,7 +67,7 @@ void append_needed_part(std::string& out, const KeyedCommand& command, std::uint
         return command.writes(key) && needed.is_needed(command.arguments[key.index], number);
     };
     if (!command.keys.empty() && std::ranges::none_of(command.keys, is_needed)) return;
-    if (command.kind != KeyedCommand::Kind::separable) return append_request(out, command.arguments);
+    if (command.kind != KeyedCommand::Kind::separable) return append_request(out, command.as_propagated());
     std::vector<Bytes> part{command.arguments[0]};
     for (const KeyPosition& key : command.keys) {
         if (is_needed(key)) std::ranges::copy(command.arguments_of(key), std::back_inserter(part));
@@ -80,7 +80,7 @@ Status rewrite_commands(const std::string& path, const CommandNames& names, cons
     KEEL_TRY(FileRewrite rewrite, FileRewrite::begin(path));
     const auto copy = [&](std::uint64_t number, const KeyedCommand& command) {
         if (needed == nullptr)
-            append_request(rewrite.buffer(), command.arguments);
+            append_request(rewrite.buffer(), command.as_propagated());
         else
             append_needed_part(rewrite.buffer(), command, number, *needed);
         return rewrite.flush_if_full();

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "datatypes/all_types.h"
+#include "datatypes/command/propagated_scripts.h"
 #include "datatypes/search/migration/replay.h"
 #include "persistence/dump_commands.h"
 #include "persistence/posix_file_system.h"
@@ -33,6 +34,34 @@ CommandKeys::CommandKeys() {
 }
 
 KeyedCommand CommandKeys::analyze(std::span<const Bytes> arguments) {
+    if (!unwrap_script(arguments)) return analyze_command(arguments);
+    KeyedCommand command = analyze_command(unwrapped_);
+    command.script_call = arguments;
+    return command;
+}
+
+// If this is an EVAL of one of keel's own scripts, sets unwrapped_ to the command that it stands for.
+bool CommandKeys::unwrap_script(std::span<const Bytes> call) {
+    if (call.size() < 5 || !equal_nocase(call[0], "eval")) return false;
+    const Bytes script = call[1];
+    const Bytes key = call[3];
+    const std::span<const Bytes> rest = call.subspan(5);
+    if (script == kCallIfKnownScript || script == kCallIgnoringErrorsScript) {
+        unwrapped_ = {call[4], key};
+        unwrapped_.insert(unwrapped_.end(), rest.begin(), rest.end());
+    } else if (script == kNackScript) {
+        id_count_ = std::to_string(rest.size() / 2);
+        unwrapped_ = {"XNACK", key, call[4], "FAIL", "IDS", id_count_};
+        for (std::size_t i = 0; i < rest.size(); i += 2) unwrapped_.push_back(rest[i]);
+    } else if (script == kCopyScript && !rest.empty()) {
+        unwrapped_ = {"COPY", key, call[4], "DB", rest[0], "REPLACE"};
+    } else {
+        return false;
+    }
+    return true;
+}
+
+KeyedCommand CommandKeys::analyze_command(std::span<const Bytes> arguments) {
     using Kind = KeyedCommand::Kind;
     const Command* command = registry_.find(arguments[0]);
     if (command == nullptr && search::is_search_command(arguments[0]))

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "datatypes/command/registry.h"
@@ -23,7 +24,9 @@ struct KeyedCommand {
     std::span<const Bytes> arguments;  // the first one is the name
     const Command* definition = nullptr;
     std::span<const KeyPosition> keys{};
+    std::span<const Bytes> script_call{};  // if keel has propagated the command as a script: that EVAL
 
+    [[nodiscard]] std::span<const Bytes> as_propagated() const { return script_call.empty() ? arguments : script_call; }
     // The key specs of XREADGROUP call all its keys read-only.
     [[nodiscard]] bool writes(const KeyPosition& key) const {
         return !has(key.use, Use::ro) || definition->name() == "xreadgroup";
@@ -42,8 +45,13 @@ class CommandKeys {
     [[nodiscard]] KeyedCommand analyze(std::span<const Bytes> arguments);
 
   private:
+    [[nodiscard]] KeyedCommand analyze_command(std::span<const Bytes> arguments);
+    [[nodiscard]] bool unwrap_script(std::span<const Bytes> call);
+
     Registry registry_;
     KeyList keys_;
+    std::vector<Bytes> unwrapped_;
+    std::string id_count_;  // an argument in unwrapped_
 };
 
 using CommandVisitor = std::function<Status(std::uint64_t number, const KeyedCommand& command)>;

@@ -30,6 +30,9 @@ Status send_output(Destination::Node& node, std::string& output) {
 // Whether the reply to a probe says that a valid payload would have been restored.
 bool is_payload_error(const ReplyValue& reply) { return reply.text.starts_with("ERR DUMP payload"); }
 
+// Unlike at the server's maxmemory, the keys of other namespaces still fit.
+bool is_namespace_limit(Bytes error) { return error.starts_with("OOM ") && error.find("namespace '") != Bytes::npos; }
+
 }  // namespace
 
 Status KeyCopier::copy_keys(std::vector<std::string> names) {
@@ -159,7 +162,8 @@ bool KeyCopier::record_outcome(const Key& key, const ReplyValue& reply) {
         mode_.replace ? report_.add_replaced(key.name) : report_.add_kept();
     else if (text.starts_with("ERR not allowed on a key of backing store"))
         report_.add_backed(key.name, key.has_ttl);
-    else if (text.starts_with("ERR ") || text.starts_with("NOPERM ") || text.starts_with("NOMERGE "))
+    else if (text.starts_with("ERR ") || text.starts_with("NOPERM ") || text.starts_with("NOMERGE ") ||
+             is_namespace_limit(text))
         report_.add_rejected(key.name, text);
     else
         return false;

@@ -5,6 +5,7 @@
 
 #include <filesystem>
 
+#include "datatypes/search/saved_indexes.h"
 #include "persistence/posix_file_system.h"
 #include "tools/backup/requests.h"
 #include "tools/backup/restore/loaded_shard.h"
@@ -28,6 +29,16 @@ Status refuse_existing_file(const std::string& path) {
     return exists ? Error{path + " exists already"} : Status{};
 }
 
+// A database without keys can have search indexes and spelling dictionaries.
+Status add_databases_with_indexes(client::Connection& server, std::map<std::int64_t, std::int64_t>& key_counts) {
+    KEEL_TRY(const client::InfoFields info, read_info(server, "search"));  // empty on a release without search
+    if (!info.values.contains("search_number_of_indexes")) return {};
+    KEEL_TRY(const ReplyValue definitions, request(server, {"DEBUG", "SEARCH-INDEXES"}));
+    for (const ReplyValue& definition : definitions.elements)
+        key_counts.try_emplace(search::SavedIndex::parse(definition.text).db, 0);
+    return {};
+}
+
 // Returns the number of keys that are left.
 Result<std::int64_t> delete_unselected(const Options& options, const ShardPlan& plan, LoadedShard& shard) {
     client::Connection& server = shard.server().connection();
@@ -38,6 +49,7 @@ Result<std::int64_t> delete_unselected(const Options& options, const ShardPlan& 
         return {};
     };
     KEEL_TRY(auto databases, shard.server().count_keys());
+    KEEL_TRY(add_databases_with_indexes(server, databases));
     for (const auto& [database, key_count] : databases) {
         if (options.database.value_or(database) != database) {
             KEEL_TRY(request(server, {"SELECT", integer_text(database)}));
