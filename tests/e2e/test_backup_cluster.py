@@ -61,6 +61,24 @@ def test_a_flushed_cluster_is_restored_in_place_and_as_a_new_cluster(start, arch
     assert "does not cover every shard" in archive.refusal("--at", moment)
 
 
+def test_the_reset_of_a_removed_node_is_no_flush_of_the_cluster(start, archive):
+    primary, = clusters.cluster(start, 1, config=CONFIG)
+    spare = clusters.start_node(start, config=CONFIG)
+    clusters.join([primary, spare])
+    clusters.agreed([primary, spare])
+    writer = archive.run("--cluster", address(primary))
+    writer.wait_for_bases(2)
+    writer.stop()
+    primary_id = id_of(primary)
+    with keel.stopped(primary):  # the spare keeps its replication history, as after the loss of its last slot
+        order(spare, "REPLICATE", primary_id)
+        order(spare, "RESET")
+    writer = archive.run("--cluster", address(primary), wait=False)
+    writer.wait_log("has left the cluster|FLUSHALL")
+    writer.stop()
+    assert "FLUSHALL" not in archive.command("list").stdout
+
+
 def test_a_flush_is_undone_in_some_shards_only_if_the_others_had_none(start, archive):
     nodes = clusters.cluster(start, 2, config=CONFIG)
     data = clusters.fill(nodes, 20)

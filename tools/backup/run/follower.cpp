@@ -65,6 +65,8 @@ Result<Sample> Follower::sample_server() {
 Status Follower::run_session() {
     KEEL_TRY(const Sample sample, sample_server());
     if (!sample.is_primary) return Error{"the server is a replica"};
+    // The stream of a removed node ends with the FLUSHALL of its CLUSTER RESET, which is no flush of the cluster.
+    if (sample.slots.assigned == 0) return Error{"the server has left the cluster, or has not yet joined it"};
     supports_backups_ = sample.supports_backups;
     Timelines::Lease timeline = context_.timelines.acquire(sample);
     std::optional<StreamPosition> position;
