@@ -7,11 +7,26 @@
 
 #include "conf/config.h"
 #include "conf/settings.h"
+#include "datatypes/search/index/catalog.h"
 #include "protocol/base/log.h"
 #include "server/server.h"
 #include "server/storage/log_applier.h"
 
 namespace keel::check_aof {
+
+namespace {
+
+// Neither prevents a server from loading the AOF.
+Status check_search_commands(const search::Catalog& catalog) {
+    const std::size_t unsupported = catalog.unsupported().all().size();
+    if (catalog.counters.skipped_commands == 0 && unsupported == 0) return {};
+    return Error{
+        fmt::format("skipped search commands: {}, unsupported search indexes: {}. The log of a server that loads this "
+                    "AOF has details",
+                    catalog.counters.skipped_commands, unsupported)};
+}
+
+}  // namespace
 
 Status dry_run(const aof::Folder& folder, const aof::Manifest& manifest,
                const aof::Replay::FailureHandler& on_failure) {
@@ -43,7 +58,7 @@ Status dry_run(const aof::Folder& folder, const aof::Manifest& manifest,
     for (bool done = false; !done && stopped;) {
         KEEL_TRY(done, replay.step(kStepBytes));
     }
-    return stopped;
+    return stopped ? check_search_commands(*server.keyspace.search) : stopped;
 }
 
 }  // namespace keel::check_aof

@@ -7,7 +7,7 @@
 
 namespace keel::check_aof {
 
-// An error means that the replay stopped before the end. A server with other settings may still load the AOF.
+// An error means that the replay stopped before the end, or skipped search commands. A server may still load the AOF.
 [[nodiscard]] Status dry_run(const aof::Folder& folder, const aof::Manifest& manifest,
                              const aof::Replay::FailureHandler& on_failure);
 
