@@ -110,6 +110,9 @@ class Coordinator {
 struct FanoutLimit {
     std::int64_t timeout_ms = 0;       // for all rounds together. 0: `cluster-fanout-timeout`
     const ErrorText* error = nullptr;  // of a read that exceeds it. Null: a TRYAGAIN that names the node
+    // For a read that was parsed with state of this node, such as an index definition: whether that has changed since. If so,
+    // a failure or a retry makes the whole command run again.
+    std::function<bool()> is_outdated{};
 };
 
 class Shards {

@@ -8,6 +8,7 @@
 #include "conf/settings/cluster.h"
 #include "datatypes/command/slicer.h"
 #include "protocol/base/number.h"
+#include "server/cluster/cluster_node.h"
 #include "server/core/request_tracer.h"
 #include "server/fanout/fanout_service.h"
 #include "server/session/session.h"
@@ -16,6 +17,8 @@
 namespace keel {
 
 namespace {
+
+constexpr ErrorText kOutdatedQuery{"TRYAGAIN A definition has changed during the query"};
 
 // Without a level of the client's own, each shard applies that of the user and of its namespaces. This node's is the minimum.
 std::vector<std::string> consistency_prefix_of(const Context& cx) {
@@ -36,7 +39,7 @@ std::vector<std::string> consistency_prefix_of(const Context& cx) {
     return words;
 }
 
-Requester requester_of(const Context& cx, FanoutLimit limit) {
+Requester requester_of(const Context& cx, const FanoutLimit& limit) {
     const std::int64_t timeout_ms = limit.timeout_ms > 0 ? limit.timeout_ms : cx.settings.cluster.fanout_timeout_ms;
     return {.user = std::string{session_of(cx).user_name()},
             .db = cx.db().index(),
@@ -50,15 +53,16 @@ Requester requester_of(const Context& cx, FanoutLimit limit) {
 
 class ClientQuery final : public Coordinator {
   public:
-    ClientQuery(FanoutService& service, const CommandStream& stream, const Context& cx, FanoutLimit limit,
+    ClientQuery(FanoutService& service, const FanoutDependencies& deps, const Context& cx, FanoutLimit limit,
                 SlicedOutput& out)
         : service_(service),
-          stream_(stream),
+          deps_(deps),
           out_(out),
           requester_(requester_of(cx, limit)),
           words_(cx.args.words().begin(), cx.args.words().end()),
           session_(session_of(cx)),
-          writes_(cx.command->is(Flag::write)) {}
+          writes_(cx.command->is(Flag::write)),
+          is_outdated_(std::move(limit.is_outdated)) {}
 
     Steps ask(FanoutRequest request, ShardReplies& replies) override {
         if (request.words.empty()) request.words = words_;
@@ -67,10 +71,11 @@ class ClientQuery final : public Coordinator {
         while (true) {
             out_.received_bytes = earlier_bytes + round->reply_bytes();
             if (round->state().has_ended()) break;
+            if (round->state().retries() != 0 && is_outdated()) co_await fail(kOutdatedQuery);
             out_.is_waiting = out_.is_sleeping = true;
             co_await kEndOfStep;
         }
-        if (writes_) session_.written_to = stream_.position();  // for WAIT: the write was that of a link
+        if (writes_) session_.written_to = deps_.stream.position();  // for WAIT: the write was that of a link
         Result<ShardReplies> result = round->result();
         if (!result) co_await fail(result.error());
         replies = std::move(*result);
@@ -85,37 +90,66 @@ class ClientQuery final : public Coordinator {
 
     static Steps run(std::unique_ptr<ClientQuery> query, Shards::Body body) {
         for (Steps steps = body(*query); steps.step() && query->may_continue();) co_await kEndOfStep;
+        if (!query->status_ && query->is_outdated()) {
+            body = nullptr;  // it may hold a dropped index
+            for (Steps steps = query->repeat(); steps.step() && query->may_continue();) co_await kEndOfStep;
+        }
         if (query->may_continue()) co_return;
         query->reply().output().clear();
         query->reply().error(query->status_.error());
     }
 
   private:
+    [[nodiscard]] bool has_timed_out() const { return deps_.clock.steady_us() >= requester_.deadline_us; }
+    [[nodiscard]] bool is_outdated() const { return is_outdated_ && !has_timed_out() && is_outdated_(); }
+
+    // Sends the command to this node, which checks and parses it again. Repetitions do not nest, as each takes a link.
+    Steps repeat() {
+        status_ = {};
+        reply().output().clear();
+        if (service_.sessions().has_begun(session_)) co_await fail(kOutdatedQuery);
+        FanoutRequest request;
+        request.recipients = Recipients::nodes;
+        request.payload = kCoordinatePayload;
+        request.only_node = deps_.cluster->rules().nodes().self().id;
+        ShardReplies replies;
+        while (replies.empty() || (replies.front().error == kOutdatedQuery.text && !has_timed_out())) {
+            out_.received_bytes = 0;
+            KEEL_AWAIT(ask(request, replies));
+        }
+        Status status = require_success(replies);
+        if (!status && has_timed_out())
+            status = requester_.timeout_error != nullptr ? *requester_.timeout_error : kOutdatedQuery;
+        if (!status) co_await fail(status.error());
+        KEEL_AWAIT(forward(replies.front().bytes));
+    }
+
     bool may_continue() {
         if (status_ && requester_.budget) status_ = requester_.budget->check_reply(reply().output().memory_bytes());
         return status_.has_value();
     }
 
     FanoutService& service_;
-    const CommandStream& stream_;
+    const FanoutDependencies& deps_;
     SlicedOutput& out_;
     const Requester requester_;
     const std::vector<std::string> words_;
     Session& session_;
     const bool writes_;
+    const std::function<bool()> is_outdated_;
     Status status_;
 };
 
 }  // namespace
 
-Status run_client_query(FanoutService& service, const CommandStream& stream, Context& cx, FanoutLimit limit,
+Status run_client_query(FanoutService& service, const FanoutDependencies& deps, Context& cx, FanoutLimit limit,
                         Shards::Body body) {
     if (!may_slice(cx) || service.request_of(cx) != nullptr) {
         return Error{fmt::format("ERR '{}' needs all shards of the cluster, so it cannot run inside MULTI or a script",
                                  cx.command->name())};
     }
     return cx.slicer->interleave(cx, [&](SlicedOutput& out) {
-        auto query = std::make_unique<ClientQuery>(service, stream, cx, limit, out);
+        auto query = std::make_unique<ClientQuery>(service, deps, cx, std::move(limit), out);
         session_of(cx).holds_reply = false;  // each shard holds its own reply
         return ClientQuery::run(std::move(query), std::move(body));
     });

@@ -8,10 +8,10 @@
 
 namespace keel {
 
-class CommandStream;
 class FanoutService;
+struct FanoutDependencies;
 
-Status run_client_query(FanoutService& service, const CommandStream& stream, Context& cx, FanoutLimit limit,
+Status run_client_query(FanoutService& service, const FanoutDependencies& deps, Context& cx, FanoutLimit limit,
                         Shards::Body body);
 
 }  // namespace keel

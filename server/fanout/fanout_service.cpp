@@ -11,7 +11,7 @@
 namespace keel {
 
 Status FanoutService::coordinate_within(Context& cx, FanoutLimit limit, Body body) {
-    return run_client_query(*this, deps_.stream, cx, limit, std::move(body));
+    return run_client_query(*this, deps_, cx, std::move(limit), std::move(body));
 }
 
 Status FanoutService::run_everywhere(Context& cx) { return run_with_response_policy(deps_, cx); }

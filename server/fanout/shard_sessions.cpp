@@ -105,8 +105,18 @@ cluster::Coverage ShardSessions::cover(const cluster::Assignment& assignment) co
 
 std::shared_ptr<ShardRequest> ShardSessions::request_of(const Context& cx) const {
     if (links_.empty() || cx.caller->deny_blocking || cx.args.logged()) return nullptr;
-    const auto found = links_.find(session_of(cx).id);
-    return found == links_.end() ? nullptr : found->second.request;
+    return request_of(session_of(cx));
+}
+
+std::shared_ptr<ShardRequest> ShardSessions::request_of(const Session& session) const {
+    if (!has_begun(session)) return nullptr;
+    const std::shared_ptr<Request>& request = links_.at(session.id).request;
+    return request->payload() == kCoordinatePayload ? nullptr : request;
+}
+
+bool ShardSessions::has_begun(const Session& session) const {
+    const auto found = links_.find(session.id);
+    return found != links_.end() && found->second.request != nullptr;
 }
 
 // SHARDLINK OPEN version node-id
@@ -196,7 +206,7 @@ Status ShardSessions::begin(Context& cx) {
 Status ShardSessions::trace(Context& cx) {
     Session& session = session_of(cx);
     if (!session.authenticated) return errors::kNoAuth;
-    if (request_of(cx) == nullptr) return kNoShardLink;
+    if (!has_begun(session)) return kNoShardLink;
     const std::optional<TraceContext> parent = parse_traceparent(cx.args.next<Bytes>());
     if (!parent) return errors::kSyntax;
     set_trace_parent(session, *parent);

@@ -24,6 +24,8 @@ class User;
 }
 
 inline constexpr Bytes kShardLinkVersion = "1";
+// With this payload, the node coordinates the command, as if a client had sent it.
+inline constexpr Bytes kCoordinatePayload = "COORDINATE";
 
 class ShardSessions {
   public:
@@ -44,6 +46,9 @@ class ShardSessions {
     // The parts of a result can be far larger than the result. Like other scratch space, they must not cause evictions.
     [[nodiscard]] std::size_t unsent_bytes() { return replying_.empty() ? 0 : count_unsent_bytes(); }
     [[nodiscard]] std::shared_ptr<ShardRequest> request_of(const Context& cx) const;
+    [[nodiscard]] std::shared_ptr<ShardRequest> request_of(const Session& session) const;
+    // Between BEGIN and END, also with kCoordinatePayload.
+    [[nodiscard]] bool has_begun(const Session& session) const;
     [[nodiscard]] cluster::Coverage cover(const cluster::Assignment& assignment) const;
 
   private:

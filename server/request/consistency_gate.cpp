@@ -6,10 +6,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "conf/settings/cluster.h"
 #include "conf/settings/replication.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/keyspace/namespace.h"
 #include "replication/node.h"
+#include "server/fanout/fanout_service.h"
 #include "server/request/consistency_prefix.h"
 #include "server/server.h"
 
@@ -45,6 +47,14 @@ ConsistencyLevel level_of_watched_keys(const Keyspace& keyspace, const Session& 
             level = std::max(level, space->settings().level);
     }
     return level;
+}
+
+// A replica serves no part of a query over all shards. It passes the level on to the primaries.
+bool is_coordinating_replica(Server& server, const Session& session, const Command& command) {
+    if (!server.role.is_replica || server.fanout == nullptr || command.spec().fan_out == nullptr) return false;
+    if (session.in_transaction() || server.fanout->sessions().request_of(session) != nullptr) return false;
+    return command.spec().group == Group::search ||
+           (command.is(Flag::may_fan_out) && server.settings.cluster.fanout_queries);
 }
 
 repl::Watermarks& watermarks_of(Server& server) { return server.replicator.node().consistency().watermarks(); }
@@ -165,6 +175,8 @@ Result<Ran> ConsistencyGate::admit(Session& session, Footprint& footprint) {
     if (may_watch_levels && is_named(*call.command, "exec"))
         state.min_level = std::max(state.min_level, level_of_watched_keys(server_.keyspace, session));
     ConsistencyDemand demand = demand_of(session, call);
+    if (demand.level != ConsistencyLevel::eventual && is_coordinating_replica(server_, session, *call.command))
+        return Ran::done;
     Result<Ran> admitted = check_demand(session, call, demand);
     if (!admitted || *admitted == Ran::parked) return admitted;
     if (state.arrived_us != 0) [[unlikely]] {

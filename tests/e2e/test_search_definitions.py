@@ -5,6 +5,7 @@ import itertools
 import os
 import shutil
 import socket
+import subprocess
 
 import pytest
 
@@ -15,7 +16,7 @@ import group
 import indexes
 import slot_migrations
 from clusters import id_of, order
-from keel import plain_only, stopped, wait_for
+from keel import BINARY, plain_only, stopped, wait_for
 from resp import Error
 from slot_migrations import SLOT, TAG, run
 
@@ -263,8 +264,12 @@ def test_each_shard_applies_the_consistency_level(start):
     nodes = clusters.cluster(start, 2, 4, config=dict(CONFIG, **{"consistency-voters": 3}))
     wait_for(lambda: all(node.info()["consistency_state"] == "ready" for node in nodes[:2]), 30)
     change(nodes[0], "CONSISTENCY QUORUM " + CREATE)
+    converge(nodes, ["i"])
+    assert call(nodes[2], "CONSISTENCY QUORUM FT.SEARCH i *") == [0]
+    assert call(nodes[2], "CONSISTENCY QUORUM TS.MGET FILTER a=b").startswith("READONLY")  # it would read the replica's keys
     for replica in nodes[3::2]:
         clusters.stop(replica)
+    assert isinstance(call(nodes[2], "CONSISTENCY QUORUM TIMEOUT 50 FT.SEARCH i * TIMEOUT 300"), Error)
     error = call(nodes[0], "CONSISTENCY QUORUM TIMEOUT 200 FT.DROPINDEX i")
     assert isinstance(error, Error), error
 
@@ -273,9 +278,60 @@ def test_a_node_without_the_definitions_does_not_deny_an_index(start):
     old, = clusters.cluster(start, 1, config=CONFIG)
     change(old, CREATE, "ACL SETUSER default -shardlink")
     new = clusters.start_node(start, config=CONFIG)
+    assert call(new, "FT.SEARCH i *").startswith("CLUSTERDOWN")
     clusters.join([old, new])
     wait_for(lambda: metric(new, "definition_failing_peers") == 1)
     assert call(new, "FT.SYNDUMP i").startswith("TRYAGAIN")
+
+
+@pytest.mark.parametrize("commands, query, expected", [
+    (["FT.ALTER i SCHEMA ADD n NUMERIC"], "FT.SEARCH i * LIMIT 0 0", [2]),
+    (["FT.SYNUPDATE i g car auto"], "FT.SEARCH i auto LIMIT 0 0", [2]),
+    (["FT.ALIASUPDATE a i"], "FT.SEARCH a * LIMIT 0 0", [2]),
+    (["FT.ALIASUPDATE a i", "FT.DROPINDEX empty"], "CLUSTER FANOUT FT.SEARCH a * LIMIT 0 0", [2]),
+    (["FT.ALIASDEL a"], "FT.INFO a", Error("Unknown index name")),
+    (["FT.CREATE j SCHEMA t TAG"], "FT.TAGVALS j t", [b"car"]),
+    (["FT.CREATE j SCHEMA t TAG"], "FT.SEARCH j * LIMIT 0 0", [2]),
+])
+def test_a_lagging_coordinator_answers_with_the_current_definitions(nodes, commands, query, expected):
+    change(nodes[0], CREATE, "FT.CREATE empty PREFIX 1 none SCHEMA t TEXT", "FT.ALIASADD a empty")
+    add_documents(nodes)
+    with nodes[2].client() as c:
+        assert query_before_replication(nodes, c, commands, query) == expected
+
+
+def query_before_replication(nodes, c, commands, query):
+    wait_for(lambda: are_equal(nodes))
+    change(nodes[2], "CLIENT PAUSE 60000 WRITE")
+    try:
+        change(nodes[0], *commands)
+        rounds = nodes[2].info("cluster")["cluster_fanout_requests"]
+        c.send(*query.split())
+        wait_for(lambda: nodes[2].info("cluster")["cluster_fanout_requests"] != rounds)
+    finally:
+        change(nodes[2], "CLIENT UNPAUSE")
+    return c.read()
+
+
+def test_a_repeated_query_keeps_its_user(nodes):
+    change(nodes[0], CREATE, "FT.CREATE own PREFIX 1 own SCHEMA t TEXT", "FT.ALIASADD a own",
+           "CLUSTER FANOUT ACL SETUSER limited on >p +@all ~own*")
+    with nodes[2].client() as c:
+        c("AUTH", "limited", "p")
+        assert "NOPERM" in query_before_replication(nodes, c, ["FT.ALIASUPDATE a i"], "FT.SEARCH a *")
+
+
+def test_a_flush_logs_the_definitions_that_it_drops(nodes):
+    change(nodes[0], "FT.CREATE logged SKIPINITIALSCAN SCHEMA t TEXT", "FLUSHDB")
+    assert 'on all shards. It was: FT.CREATE "logged" "ON"' in nodes[0].log()
+
+
+@plain_only
+def test_check_aof_reports_skipped_search_commands(tmp_path):
+    path = tmp_path / "appendonly.aof"
+    path.write_bytes(b"*3\r\n$6\r\nFT.ADD\r\n$1\r\ni\r\n$1\r\nd\r\n")
+    checker = os.path.join(os.path.dirname(BINARY), "tools", "keel-check-aof")
+    assert "skipped search commands: 1," in subprocess.check_output([checker, path], text=True)
 
 
 def test_the_parts_of_a_deep_page_evict_nothing_and_respect_output_limits(nodes):

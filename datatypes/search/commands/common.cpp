@@ -15,6 +15,8 @@ namespace {
 
 constexpr ErrorText kNoCatalog{"ERR Search is not available in this program"};
 constexpr ErrorText kIndexDiffers{"TRYAGAIN The index is missing or has another definition on a shard"};
+constexpr ErrorText kOnlyOnShard{"TRYAGAIN A shard has the index, but the node that received the query does not"};
+constexpr Bytes kAbsencePayload = "FTA1";
 
 Execution::Limits limits_of(const Context& cx, std::optional<std::int64_t> timeout_ms) {
     const SearchSettings& settings = cx.settings.search;
@@ -72,16 +74,33 @@ FanoutLimit wait_limit(const Execution::Limits& limits, std::int64_t now_us) {
     return {std::max<std::int64_t>(end_us - now_us, 0) / 1000 + 1, &kQueryTimeout};
 }
 
+// For FanoutLimit::is_outdated. `index` is what the command's first argument means now, and may be null.
+std::function<bool()> watch_index_name(const Context& cx, const std::shared_ptr<Index>& index) {
+    return [&keyspace = cx.keyspace, db = cx.db().index(), name = std::string{cx.args.words()[1]},
+            known = std::weak_ptr{index}, digest = index != nullptr ? std::optional{index->digest()} : std::nullopt] {
+        const std::shared_ptr<Index> current = keyspace.search->find(keyspace.db(db), name);
+        return current == nullptr ? digest.has_value() : current != known.lock() || current->digest() != digest;
+    };
+}
+
+Steps fail_if_absent(Coordinator& coordinator, Error error) {
+    FanoutRequest request;
+    request.payload = kAbsencePayload;
+    ShardReplies unused;
+    KEEL_AWAIT(coordinator.ask(request, unused));
+    co_await coordinator.fail(error);
+}
+
 Steps run_merge(ClusterQuery query, const QueryMerge& merge) {
     Execution& execution = query.execution();
     KEEL_AWAIT(execution.run([&](Execution&) { return merge(query); }));
     if (!execution.status()) co_await query.coordinator().fail(execution.status().error());
 }
 
-Result<std::shared_ptr<Index>> index_of_payload(const Context& cx, Bytes encoded) {
+Result<std::shared_ptr<Index>> index_of_payload(const Context& cx, Bytes name, Bytes encoded) {
     KEEL_TRY(const QueryPayload payload, QueryPayload::decode(encoded));
-    std::shared_ptr<Index> index = cx.keyspace.search->find(cx.db(), payload.index);
-    if (index == nullptr) return kIndexDiffers;
+    std::shared_ptr<Index> index = cx.keyspace.search->find(cx.db(), name);
+    if (index == nullptr || index->definition().name != payload.index) return kIndexDiffers;
     KEEL_TRY(require_access(cx, index->definition()));
     if (index->digest() != payload.digest) return kIndexDiffers;
     index->last_used_ms = cx.now();
@@ -106,7 +125,7 @@ Result<std::shared_ptr<Index>> next_index(Context& cx) {
     const auto name = cx.args.next<Bytes>();
     if (const auto request = shard_request(cx);
         request != nullptr && request->payload().starts_with(QueryPayload::kPrefix))
-        return index_of_payload(cx, request->payload());
+        return index_of_payload(cx, name, request->payload());
     std::shared_ptr<Index> index = catalog->find(cx.db(), name);
     if (index == nullptr) {
         if (cx.shards != nullptr && !cx.command->is(Flag::write) && catalog->shared->awaits_definitions())
@@ -165,11 +184,35 @@ Status coordinate_query(Context& cx, std::shared_ptr<Index> index, std::optional
     Execution::Limits limits = limits_of(cx, timeout_ms);
     limits.has_reader = false;
     const std::uint64_t digest = index->digest();
+    FanoutLimit limit = wait_limit(limits, cx.clock.steady_us());
+    limit.is_outdated = watch_index_name(cx, index);
     auto body = [execution = Execution{*cx.keyspace.search, std::move(index), cx.clock, limits}, digest,
                  dialect = default_dialect(cx), merge = std::move(merge)](Coordinator& coordinator) mutable {
         return run_merge({coordinator, execution, digest, dialect}, merge);
     };
-    return cx.shards->coordinate_within(cx, wait_limit(limits, cx.clock.steady_us()), std::move(body));
+    return cx.shards->coordinate_within(cx, std::move(limit), std::move(body));
+}
+
+bool must_confirm_absence(const Context& cx) {
+    if (cx.shards == nullptr) return false;
+    if (const auto request = shard_request(cx)) return request->payload() == kAbsencePayload;
+    Catalog& catalog = *cx.keyspace.search;
+    const Bytes name = cx.args.peek();
+    if (catalog.find(cx.db(), name) != nullptr || !may_slice(cx) || catalog.shared->awaits_definitions()) return false;
+    return catalog.unsupported().find(cx.db(), KeptDefinitions{catalog, cx.db()}.resolve(name)) == nullptr;
+}
+
+Status confirm_absence(Context& cx, Error if_absent) {
+    if (shard_request(cx) != nullptr) {
+        if (cx.keyspace.search->find(cx.db(), cx.args.peek()) != nullptr) return kOnlyOnShard;
+        cx.reply().ok();
+        return {};
+    }
+    FanoutLimit limit = wait_limit(limits_of(cx, std::nullopt), cx.clock.steady_us());
+    limit.is_outdated = watch_index_name(cx, nullptr);
+    return cx.shards->coordinate_within(cx, std::move(limit), [error = std::move(if_absent)](Coordinator& coordinator) {
+        return fail_if_absent(coordinator, error);
+    });
 }
 
 std::optional<QueryPayload> query_payload(const Context& cx) {

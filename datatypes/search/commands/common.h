@@ -34,10 +34,15 @@ Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::i
 //     if (must_fan_out(cx)) return coordinate_query(cx, index, timeout_ms, merge);     // KEEL_AWAIT(query.ask(replies)); ...
 //     return run_query(cx, index, timeout_ms, answer);
 //
-// On a shard, next_index() then returns the coordinator's index, or TRYAGAIN if it is missing or differs.
+// On a shard, next_index() then returns the coordinator's index, or TRYAGAIN if the name means none or another.
 using QueryMerge = std::function<Steps(ClusterQuery&)>;
 Status coordinate_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::int64_t> timeout_ms,
                         QueryMerge merge);
+// A coordinator may lag, so it reports an unknown index only if no shard has it. Before next_index():
+//
+//     if (must_confirm_absence(cx)) return confirm_absence(cx, kUnknownIndex);
+[[nodiscard]] bool must_confirm_absence(const Context& cx);
+Status confirm_absence(Context& cx, Error if_absent);
 // None unless coordinate_query() has sent the command. It stays valid during run_query().
 [[nodiscard]] std::optional<QueryPayload> query_payload(const Context& cx);
 // On a shard, that of the coordinator.

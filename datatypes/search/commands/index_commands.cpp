@@ -86,6 +86,7 @@ Status ft_alter(Context& cx) {
 }
 
 Status ft_info(Context& cx) {
+    if (must_confirm_absence(cx)) return confirm_absence(cx, kUnknownIndex);
     KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
     catch_up_briefly(cx, *index);
     if (must_fan_out(cx) || query_payload(cx)) return run_cluster_info(cx, index);

@@ -54,6 +54,7 @@ Steps merge_tags(ClusterQuery& query) {
 }
 
 Status ft_tagvals(Context& cx) {
+    if (must_confirm_absence(cx)) return confirm_absence(cx, kUnknownIndex);
     KEEL_TRY(std::shared_ptr<Index> index, next_index(cx));
     const std::optional<FieldId> field = index->definition().find_field(cx.args.next<Bytes>());
     if (!field) return kNoSuchTagField;
@@ -103,6 +104,7 @@ constexpr CommandSpec kInspectionSpecs[] = {
      .arity = exactly(3),
      .flags = Flag::readonly | Flag::touches_arbitrary_keys | Flag::uses_index,
      .categories = Category::search,
+     .fan_out = ft_tagvals,
      .group = Group::search,
      .since = "8.0.0",
      .complexity = "O(N) where N is the number of tags",

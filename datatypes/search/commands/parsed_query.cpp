@@ -75,6 +75,7 @@ Result<QueryReader> read_profiled_command(Args& args) {
 }
 
 Status ft_profile(Context& cx) {
+    if (must_confirm_absence(cx)) return confirm_absence(cx, no_such_index(cx.args.peek()));
     KEEL_TRY(std::shared_ptr<Index> index, next_queried_index(cx));
     KEEL_TRY(const QueryReader read, read_profiled_command(cx.args));
     auto profile = std::make_shared<Profile>(Profile{cx.clock, cx.args.accept("LIMITED"), read == read_hybrid_query});
@@ -103,6 +104,7 @@ constexpr CommandSpec kProfileSpecs[] = {
 }  // namespace
 
 Status run_parsed_query(Context& cx, QueryReader read) {
+    if (must_confirm_absence(cx)) return confirm_absence(cx, no_such_index(cx.args.peek()));
     KEEL_TRY(std::shared_ptr<Index> index, next_queried_index(cx));
     KEEL_TRY(QueryPointer query, read(cx, index->definition()));
     return run_in_role(cx, std::move(index), std::move(query), nullptr);

@@ -91,6 +91,7 @@ Steps merge_spelling(ClusterQuery& query, const SpellingRequest& request) {
 }
 
 Status ft_spellcheck(Context& cx) {
+    if (must_confirm_absence(cx)) return confirm_absence(cx, no_such_index(cx.args.peek()));
     KEEL_TRY(std::shared_ptr<Index> index, next_queried_index(cx));
     const auto text = cx.args.next<Bytes>();
     const auto request = std::make_shared<SpellingRequest>();
@@ -115,6 +116,7 @@ constexpr CommandSpec kSpellingSpecs[] = {
      .arity = at_least(3),
      .flags = Flag::readonly | Flag::touches_arbitrary_keys | Flag::uses_index,
      .categories = Category::search,
+     .fan_out = ft_spellcheck,
      .group = Group::search,
      .since = "8.0.0",
      .complexity = "O(N) for each misspelled word, where N is the number of known words",
