@@ -37,6 +37,18 @@ std::vector<std::optional<std::string>> values_of_change(sqlite3* db, decltype(s
     return values;
 }
 
+// ADD COLUMN rewrites no rows. For a column that a row does not store, some versions of SQLite give the hook NULL instead
+// of the default. Unlike a stored NULL, that is the library's shared object for all values that do not exist.
+std::vector<bool> unstored_columns(sqlite3* db) {
+    const sqlite3_value* const nonexistent = sqlite3_column_value(nullptr, 0);
+    std::vector<bool> unstored(static_cast<std::size_t>(sqlite3_preupdate_count(db)));
+    for (std::size_t i = 0; i < unstored.size(); ++i) {
+        sqlite3_value* value = nullptr;
+        unstored[i] = sqlite3_preupdate_old(db, static_cast<int>(i), &value) == SQLITE_OK && value == nonexistent;
+    }
+    return unstored;
+}
+
 // The list of an INSERT, from the name of its table on. Empty if it has values for all columns.
 Tokens column_list(Tokens target) {
     Tokens rest = target.subspan(1);
@@ -75,7 +87,10 @@ void ReplacementWatch::on_change(sqlite3* db, int operation, Bytes table) {
     // The shadow tables of a virtual table, such as a full-text index, also have depth 0.
     if (find_name(Statement{sql}.tokens(), table).empty()) return;
     table_ = table;
-    if (operation == SQLITE_DELETE && ++deletions_ == 1) deleted_ = values_of_change(db, sqlite3_preupdate_old);
+    if (operation == SQLITE_DELETE && ++deletions_ == 1) {
+        deleted_ = values_of_change(db, sqlite3_preupdate_old);
+        had_default_ = unstored_columns(db);
+    }
     if (operation == SQLITE_INSERT) inserted_ = values_of_change(db, sqlite3_preupdate_new);
     has_replaced_ = has_replaced_ || operation != SQLITE_DELETE;
 }
@@ -106,7 +121,7 @@ Status ReplacementWatch::check(const SqliteConnection& db, const RowLayout& layo
         const bool is_named = named.empty() || !find_name(named, column.name).empty();
         const bool identifies = equal_nocase(column.name, key_column) || (is_named && column.key_position != 0);
         is_identified = is_identified || identifies;
-        if (inserted_[i] == deleted_[i]) continue;
+        if (inserted_[i] == deleted_[i] || (had_default_[i] && !is_named)) continue;
         if (identifies) return kReplacesOtherRow;
         if (!is_named && !may_reset && !column.is_generated)
             result = Error{fmt::format(

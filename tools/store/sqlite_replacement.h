@@ -35,7 +35,8 @@ class ReplacementWatch {
     bool has_replaced_ = false;   // a row was written after a deletion
     std::string cascaded_table_;  // changed by a foreign key between those two
     Values deleted_;
-    Values inserted_;  // empty after an UPDATE
+    std::vector<bool> had_default_;  // for each column: it was added after the deleted row was written
+    Values inserted_;                // empty after an UPDATE
 };
 
 }  // namespace keel::connector
