@@ -46,6 +46,24 @@ bool is_reserved_by(const StoreSettings& store, Bytes name) {
     return name.starts_with(store.prefix) || (store.is_writable() && has_marker_prefix(name));
 }
 
+// The fields, each followed by its argument, of a write that treats a missing field differently from an existing one.
+std::span<const Bytes> fields_created_if_missing(const Call& call) {
+    const Bytes name = call.command->name();
+    const std::span<const Bytes> words = call.words;
+    if (name == "hincrby" || name == "hincrbyfloat" || name == "hsetnx") return words.subspan(2);
+    if (name != "hsetex") return {};
+    std::span<const Bytes> pairs;
+    bool is_conditional = false;
+    for (std::size_t at = 2; at < words.size(); ++at) {
+        is_conditional = is_conditional || equal_nocase(words[at], "fnx");
+        if (!equal_nocase(words[at], "fields") || at + 2 > words.size()) continue;
+        const std::size_t count = parse_unsigned(words[at + 1]).value_or(0);
+        pairs = words.subspan(at + 2, 2 * std::min(count, (words.size() - at - 2) / 2));
+        at += 1 + pairs.size();
+    }
+    return is_conditional ? pairs : std::span<const Bytes>{};
+}
+
 }  // namespace
 
 const Store* BackedKeys::reached_indirectly(int db, const Call& call) const {
@@ -82,6 +100,15 @@ Status BackedKeys::each(const Footprint::Step& step, absl::FunctionRef<void(Stor
         KEEL_TRY(add_use(db, call, key));
     }
     for (const KeyUse& use : uses_) visit(*use.store, use.key, use.access);
+    return {};
+}
+
+Status BackedKeys::check_fields(int db, const Call& call) const {
+    const std::span<const Bytes> pairs = fields_created_if_missing(call);
+    const Store* const store = pairs.empty() ? nullptr : store_of(db, call.words[1]);
+    for (std::size_t i = 0; store != nullptr && i < pairs.size(); i += 2) {
+        KEEL_TRY(store->columns.check(call.words[1], pairs[i]));
+    }
     return {};
 }
 

@@ -27,6 +27,8 @@ class BackedKeys {
     Status each(int db, const Call& call, absl::FunctionRef<void(Store&, Bytes key, Access)> visit);
     // The same if its keys are known.
     Status each(const Footprint::Step& step, absl::FunctionRef<void(Store&, Bytes key, Access)> visit);
+    // Fails if the command would take a field for missing although its column was not loaded.
+    [[nodiscard]] Status check_fields(int db, const Call& call) const;
 
   private:
     struct KeyUse {

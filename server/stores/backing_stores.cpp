@@ -173,6 +173,7 @@ std::int64_t BackingStores::next_work_us(std::int64_t now_us) const {
 void BackingStores::on_disconnect(const Session& session) {
     for (stores::Store& store : stores_) {
         if (store.connectors.erase(session.id) == 0) continue;
+        store.columns.withdraw(session.id);
         store.loads.on_connector_lost(session.id);
         if (store.writes) store.writes->writer.on_connector_lost(session.id, deps.clock.steady_us());
         store.traces.sweep(settled_us_);

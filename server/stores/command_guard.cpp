@@ -25,13 +25,14 @@ Status CommandGuard::run(Session& session, const Call& call, bool is_admitted, a
     is_tracked_ = static_cast<bool>(session.tracker);
     const std::uint64_t reply_at = session.output_end();
     client_ = &session;
+    rejection_ = {};
     Status status = run_command(session.db_index, call, true, handler);
     client_ = nullptr;
     for (Store& store : stores_) store.cache.take_back_lent();
     if (through_ == nullptr) [[likely]]
         return status;
 
-    static_cast<void>(std::exchange(through_, nullptr)->writer.end_request());
+    static_cast<void>(std::exchange(through_, nullptr)->writer.end_request(rejection_));
     if (!status) session.reply.error(status.error());  // a script that failed after a write
     if (session.output_end() > reply_at) session.unconfirmed.add_commit(reply_at, session.output_end(), commit_);
     return {};
@@ -66,6 +67,7 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
             if (is_admitted) return;
             if (Status one = check_nested(store, key, access); !one) checked = std::move(one);
         }));
+        if (checked && writes_hash && !is_admitted) checked = check_nested_fields(db, call);
         if (!checked) return checked;
         if (command.name() == "migrate") drop_migrating_keys(db, call);
     }
@@ -150,6 +152,13 @@ Status CommandGuard::check_nested_write(Store& store, KeyState state) {
     KEEL_TRY(store.writes->writer.check_capacity());
     store.admits_writes = true;
     return {};
+}
+
+Status CommandGuard::check_nested_fields(int db, const Call& call) {
+    Status checked = keys_.check_fields(db, call);
+    const Store* const store = checked ? nullptr : keys_.store_of(db, call.words[1]);
+    if (store != nullptr && store->settings.mode == StoreMode::write_through) rejection_ = Error{checked.error()};
+    return checked;
 }
 
 // They are clean, so the target can load them.

@@ -25,6 +25,7 @@ class CommandGuard {
     Status check_administration(int db, const Call& call);
     Status check_nested(Store& store, Bytes key, Access access);
     Status check_nested_write(Store& store, KeyState state);
+    Status check_nested_fields(int db, const Call& call);
     void drop_migrating_keys(int db, const Call& call);
     void record_writes(int db, const Call& call, std::span<const Change> changes, std::uint64_t dirty);
     [[nodiscard]] std::span<const Bytes> fields_of(const Change& change) const;
@@ -41,6 +42,7 @@ class CommandGuard {
     bool is_tracked_ = false;  // its client has a cache of its own
     Writes* through_ = nullptr;
     std::shared_ptr<const KeyLoad> commit_;
+    Status rejection_;  // of a write-through command. Like one by the database, it applies to the whole request
 };
 
 }  // namespace keel::stores

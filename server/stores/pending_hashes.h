@@ -61,6 +61,7 @@ class PendingHashes {
     // The first write of a key has been saved, and another follows.
     void pass_to_successor(const PendingWrites::Key& saved);
     void invalidate_all() { ++epoch_; }
+    [[nodiscard]] std::uint64_t epoch() const { return epoch_; }
 
     // When the value turns stale if it stays pending, and if it is saved now.
     [[nodiscard]] UnixMs stale_at(const PendingHash& hash) const;

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "server/stores/job_traces.h"
+#include "server/stores/known_columns.h"
 #include "server/stores/lifetimes.h"
 #include "server/stores/load_queue.h"
 #include "server/stores/row_cache.h"
@@ -74,6 +75,7 @@ struct Store {
     RowCache cache;
     LoadQueue loads;
     JobTraces traces{*this};
+    KnownColumns columns{*this};
     const std::unique_ptr<Writes> writes;  // null under read-through
     std::set<std::uint64_t> connectors;    // the sessions that have asked for jobs
     std::uint64_t first_connector = 0;     // earlier sessions may have read another `timeout`

@@ -11,6 +11,52 @@
 
 namespace keel {
 
+namespace {
+
+struct NextOptions {
+    std::int64_t count = 1;
+    std::optional<std::int64_t> block_ms;
+    stores::JobFormat format;
+    std::optional<std::int64_t> schema;
+    std::optional<std::span<const Bytes>> columns;
+};
+
+Result<NextOptions> parse_next_options(Args& args) {
+    NextOptions options;
+    while (args.more()) {
+        if (args.accept_with_value("COUNT"))
+            options.count = args.next<std::int64_t>();
+        else if (args.accept_with_value("BLOCK"))
+            options.block_ms = args.next<std::int64_t>();
+        else if (args.accept("CHANGES"))
+            options.format.has_changes = true;
+        else if (args.accept("TRACES"))
+            options.format.has_traces = true;
+        else if (args.accept_with_value("SCHEMA"))
+            options.schema = args.next<std::int64_t>();
+        else if (args.accept("COLUMNS"))
+            options.columns = args.rest();
+        else
+            return errors::kSyntax;
+        KEEL_TRY(args.checked());
+    }
+    if (options.count < 1 || options.block_ms.value_or(0) < 0) return errors::kMustBePositive;
+    return options;
+}
+
+void register_connector(stores::Store& store, std::uint64_t connector, const NextOptions& options) {
+    const bool is_new = store.connectors.insert(connector).second;
+    store.schema = options.schema.value_or(store.schema);
+    if (options.columns)
+        store.columns.report(connector, *options.columns);
+    else if (options.schema)
+        store.columns.withdraw(connector);
+    else if (is_new)
+        store.columns.report(connector, {});
+}
+
+}  // namespace
+
 Result<stores::Store*> StoreCommands::find(Context& cx) const {
     const auto name = cx.args.next<Bytes>();
     if (stores_) {
@@ -51,29 +97,10 @@ Status StoreCommands::describe(Context& cx) {
     return {};
 }
 
-// STORE NEXT name [COUNT count] [BLOCK milliseconds] [CHANGES] [TRACES] [SCHEMA digest]
+// STORE NEXT name [COUNT count] [BLOCK milliseconds] [CHANGES] [TRACES] [SCHEMA digest] [COLUMNS [column ...]]
 Status StoreCommands::next(Context& cx) {
     KEEL_TRY(stores::Store* const store, find(cx));
-    std::int64_t count = 1;
-    std::optional<std::int64_t> block_ms;
-    stores::JobFormat format;
-    std::int64_t schema = store->schema;
-    while (cx.args.more()) {
-        if (cx.args.accept_with_value("COUNT"))
-            count = cx.args.next<std::int64_t>();
-        else if (cx.args.accept_with_value("BLOCK"))
-            block_ms = cx.args.next<std::int64_t>();
-        else if (cx.args.accept("CHANGES"))
-            format.has_changes = true;
-        else if (cx.args.accept("TRACES"))
-            format.has_traces = true;
-        else if (cx.args.accept_with_value("SCHEMA"))
-            schema = cx.args.next<std::int64_t>();
-        else
-            return errors::kSyntax;
-        KEEL_TRY(cx.args.checked());
-    }
-    if (count < 1 || block_ms.value_or(0) < 0) return errors::kMustBePositive;
+    KEEL_TRY(const NextOptions options, parse_next_options(cx.args));
 
     auto& session = static_cast<Session&>(*cx.caller);
     const stores::Dependencies& deps = stores_->deps;
@@ -81,12 +108,11 @@ Status StoreCommands::next(Context& cx) {
         session.close_after_reply = true;
         return stores::kStoreChanged;
     }
-    store->connectors.insert(session.id);
-    store->schema = schema;
-    const auto take = [store, count, format, id = session.id](Reply& out) {
+    register_connector(*store, session.id, options);
+    const auto take = [store, count = options.count, format = options.format, id = session.id](Reply& out) {
         stores::reply_jobs(out, *store, id, static_cast<std::size_t>(count), format);
     };
-    if (!block_ms || session.deny_blocking || store->has_job(deps.clock.steady_us())) {
+    if (!options.block_ms || session.deny_blocking || store->has_job(deps.clock.steady_us())) {
         take(cx.reply());
         return {};
     }
@@ -94,7 +120,7 @@ Status StoreCommands::next(Context& cx) {
         if (store->has_job(deps.clock.steady_us())) deps.waiters.reply(connector.id, take);
     };
     deps.waiters.suspend(session, {.reason = WaitReason::store_job,
-                                   .timeout_ms = *block_ms,
+                                   .timeout_ms = *options.block_ms,
                                    .ends_on_role_change = false,
                                    .timeout_reply = [](Reply& out) { out.array(0); },
                                    .check = check});
@@ -201,8 +227,8 @@ std::span<const CommandSpec> StoreCommands::rows() {
          .since = "0.1.0",
          .complexity = "O(N) where N is the number of jobs",
          .summary = "Gives a connector the next keys to load or save. Can block until there is one.",
-         .syntax =
-             "name [COUNT count:integer] [BLOCK milliseconds:integer] [CHANGES] [TRACES] [SCHEMA digest:integer]"},
+         .syntax = "name [COUNT count:integer] [BLOCK milliseconds:integer] [CHANGES] [TRACES] [SCHEMA digest:integer] "
+                   "[COLUMNS [column [column ...]]]"},
         {.name = "retry",
          .run = method<&StoreCommands::retry>,
          .arity = at_least(3),

@@ -5,6 +5,7 @@
 
 #include "protocol/resp/errors.h"
 #include "server/core/request_tracer.h"
+#include "server/replication/replicator.h"
 #include "server/stores/delete_marker.h"
 
 namespace keel::stores {
@@ -29,6 +30,7 @@ bool StoreGate::admits_at_once(const Session& session, const Call& call) {
     const bool is_behind = store->settings.mode == StoreMode::write_behind;
     if ((state != KeyState::fresh && (state != KeyState::pending || !is_behind)) || store->lacks_fence()) return false;
     if (state == KeyState::pending && store->needs_refresh(key.text)) return false;
+    if (deps_.replicator.asks_again()) return false;
     ++store->counters.hits;
     return true;
 }
@@ -51,6 +53,9 @@ Result<Ran> StoreGate::admit(Session& session, Footprint& footprint) {
         begin_round(waits_.at(session.id));
         deps_.waiters.defer(session, WaitReason::store_load);
         return Ran::parked;
+    }
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (status && !needs_.empty()) status = keys_.check_fields(step.db, *step.call);
     }
     if (status) return Ran::done;
     end_request(session, false);

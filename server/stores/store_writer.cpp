@@ -122,10 +122,15 @@ void StoreWriter::on_write(Bytes key, const KeyChange& change, std::int64_t now_
     if (settings_.holds_hashes) hashes_.on_write(*writes_.find_key(key), change);
 }
 
-std::shared_ptr<const KeyLoad> StoreWriter::end_request() {
+std::shared_ptr<const KeyLoad> StoreWriter::end_request(const Status& accepted) {
     const std::optional<Position> write = std::exchange(request_, std::nullopt);
     if (!write) return nullptr;
     (*write)->keys.reverse();  // into the order of their first writes, which foreign keys may need
+    if (!accepted && (*write)->state == State::queued) {
+        *(*write)->commit = {true, Error{accepted.error()}};
+        writes_.abandon(*write);
+        ++progress_;
+    }
     return (*write)->commit;
 }
 

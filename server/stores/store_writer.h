@@ -71,8 +71,8 @@ class StoreWriter {
     [[nodiscard]] Status check_capacity() const;
     // Before the change enters the replication stream. Requires has_fence().
     void on_write(Bytes key, const KeyChange& change, std::int64_t now_us);
-    // What the reply must wait for; null if nothing.
-    [[nodiscard]] std::shared_ptr<const KeyLoad> end_request();
+    // What the reply must wait for; null if nothing. An error drops the write-through writes, and replaces the reply.
+    [[nodiscard]] std::shared_ptr<const KeyLoad> end_request(const Status& accepted = {});
     [[nodiscard]] bool is_written_by_request(Bytes key) const { return request_ && writes_.find(key) == request_; }
     // A request waits for the key to be saved. Fails if it was rejected.
     Status expedite(Bytes key);

@@ -8,7 +8,7 @@ import pytest
 
 from group import restarted, together
 from keel import keel_only, wait_for
-from model_store import BAD, BEHIND, THROUGH, Database, ModelConnector, marker, start_replica, start_store, store_config
+from model_store import BAD, BEHIND, THROUGH, Database, Job, ModelConnector, marker, start_replica, start_store, store_config
 from played_connector import PlayedConnector, queue, store_line
 
 pytestmark = keel_only
@@ -457,3 +457,26 @@ def test_a_feed_distinguishes_dropped_writes_and_copies_from_deleted_rows(start,
     assert store("GET", "s:2") == b"b" and store.invalidate("s:2") == store("DEL", "s:2") == 1 and store.sync() == 0
     assert [b" ".join(entry[1::2]) for _, entry in store("XRANGE", "changes", "-", "+")] == [
         b"set s:1", b"invalidated s:1", b"del s:1", b"invalidated s:1", b"invalidated s:2", b"del s:2"]
+
+
+def test_a_field_is_incremented_once_all_connections_load_it(store):
+    def report(*columns):
+        """The model's connection names its columns from its next job on."""
+        store.options = ["CHANGES", "COLUMNS", *columns]
+        store("EXISTS", f"s:{next(ids)}")
+        store("EXISTS", f"s:{next(ids)}")
+
+    ids = itertools.count(100)
+    assert store("EXISTS", "s:1") == 1
+    update(store, views=100)
+    report("views", "likes")  # as after an upgrade of the connector
+    assert store("HINCRBY", "s:1", "views", 1) == 101 and store.sync() == 0
+    with store.server.client() as lagging:
+        for fields in lagging("STORE", "NEXT", "s", "COLUMNS", "views"):
+            Job(store, lagging, fields).finish()
+        update(store, likes=5)
+        assert store("HINCRBY", "s:1", "likes", 1) == "STOREREJECTED"
+    assert wait_for(lambda: (reply := store("HINCRBY", "s:1", "likes", 1)) != "STOREREJECTED" and reply) == 6
+    assert store("HINCRBY", "s:1", "other", 1) == "STOREREJECTED"
+    ModelConnector(store.server, store.database, is_released=True)
+    wait_for(lambda: store("HINCRBY", "s:1", "other", 1) == 1)

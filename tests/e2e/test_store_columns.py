@@ -584,3 +584,59 @@ def test_a_column_is_renamed_while_the_connector_is_down(database, store):
     connector.start()
     assert c("EXISTS", "u:2") == 1  # waits for the connector
     assert c("HINCRBY", "u:7", "views", 1) == 8 and "the columns have changed" in connector.log()
+
+
+@sql_databases
+def test_an_increment_does_not_overwrite_a_column_that_was_not_loaded(database, store):
+    c, connector = store("users", "write-behind type hash")
+    assert c("HGET", "u:7", "visits") == b"7"
+    connector.kill()
+    database.sql("ALTER TABLE users RENAME COLUMN visits TO views")
+    for request in ("HINCRBY u:7 views 1", "HINCRBYFLOAT u:7 views 1", "HSETNX u:7 views 0", "HSETEX u:7 FNX FIELDS 1 views 0"):
+        assert_rejected(c(*request.split()), "no column for the field")
+    connector.start()
+    assert c("EXISTS", "u:2") == 1  # waits for the connector
+    assert c("HINCRBY", "u:7", "views", 1) == 8
+
+
+@only("sqlite")
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_rejected_hash_does_not_increment_a_renamed_column(start, database, connector_with, restarts):
+    server = start({"backing-store": "users u: write-behind type hash timeout 30000", "appendonly": "yes"})
+    connector = connector_with(f"server 127.0.0.1:{server.port}", f"store users {database.url}", "table users users").start()
+    with server.client() as c:
+        assert c("HSET", "u:7", "typo", 1) == 1 and c("STORE", "SYNC", "users", 0) == 1
+    connector.kill()
+    database.sql("ALTER TABLE users RENAME COLUMN visits TO views")
+    if restarts:
+        server.restart()
+    connector.start()
+    with server.client() as c:
+        assert c("EXISTS", "u:2") == 1 and code(c("HINCRBY", "u:7", "views", 1)) == "STOREDOWN"
+        assert c("HSETNX", "u:7", "name", "x") == 0 and c("HDEL", "u:7", "typo") == 1 and c("STORE", "SYNC", "users", 0) == 0
+        assert c("HINCRBY", "u:7", "views", 1) == 8
+
+
+@only("sqlite")
+def test_an_increment_without_a_column_rejects_its_whole_write_through_request(database, store):
+    c, _ = store("users")
+    before = database.users()
+    requests = [("MULTI",), ("HINCRBY", "u:7", "visits", -1), ("HINCRBY", "u:8", "views", 1), ("EXEC",)]
+    assert "no column" in c.pipeline(requests)[-1]
+    for call in ("call", "pcall"):
+        script = f"redis.call('HINCRBY', KEYS[1], 'visits', -1) redis.{call}('HINCRBY', KEYS[2], 'views', 1)"
+        assert_rejected(c("EVAL", script, 2, "u:7", "u:8"), "no column")
+    assert database.users() == before and c("HINCRBY", "u:7", "visits", 1) == 8
+
+
+@only("sqlite")
+@pytest.mark.parametrize("options", ["", "WITHOUT ROWID"])
+def test_an_insert_may_replace_a_row_that_has_the_default_of_an_added_column(database, store, options):
+    for sql in (f"CREATE TABLE t (value text, id integer PRIMARY KEY ON CONFLICT REPLACE) {options}",
+                "INSERT INTO t VALUES ('a', 1), ('b', 2)", "ALTER TABLE t ADD other int DEFAULT 5",
+                "UPDATE t SET other = NULL WHERE id = 2"):
+        database.sql(sql)
+    c, _ = store(None, "write-through", **{**statements_for("value"), "save": "INSERT INTO t (id, value) VALUES ($key, $value)"})
+    assert c("SET", "u:1", "x") == "OK"
+    assert_rejected(c("SET", "u:2", "x"), "would reset the column 'other'")
+    assert database.sql("SELECT * FROM t ORDER BY id") == [("x", 1, 5), ("b", 2, None)]

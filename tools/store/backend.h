@@ -57,6 +57,8 @@ class Backend {
     [[nodiscard]] virtual Bytes server_identity() const { return {}; }
     // The columns, as far as the backend has noticed them. If they change, the cached rows are outdated.
     [[nodiscard]] virtual Bytes signature() const { return {}; }
+    // Their names. Empty if a row may have any field.
+    [[nodiscard]] virtual std::vector<Bytes> columns() const { return {}; }
     // For a store with a table line: reads the catalog. If the table has changed, the backend must be discarded.
     [[nodiscard]] virtual Result<bool> is_table_unchanged() { return true; }
 };

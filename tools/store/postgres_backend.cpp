@@ -43,6 +43,7 @@ class PostgresBackend final : public Backend {
 
     [[nodiscard]] Bytes server_identity() const override { return db_.server_identity(); }
     [[nodiscard]] Bytes signature() const override { return load_.layout.signature; }
+    [[nodiscard]] std::vector<Bytes> columns() const override { return load_.layout.field_names(); }
 
     Result<bool> is_table_unchanged() override {
         KEEL_TRY(const Table table, read_postgres_table(db_, pipeline_, store_.table, is_hash_));

@@ -72,6 +72,12 @@ RowLayout RowLayout::of_table(Table table, std::span<const Id> ids, Driver drive
     return layout;
 }
 
+std::vector<Bytes> RowLayout::field_names() const {
+    std::vector<Bytes> names(fields.size());
+    std::ranges::transform(fields, names.begin(), &Field::name);
+    return names;
+}
+
 void RowLayout::drop_spellings(const LoadForm& form) {
     spellings.clear();
     sql = form.text;

@@ -36,6 +36,7 @@ struct RowLayout {
                                                 Driver driver, bool is_hash);
     [[nodiscard]] static RowLayout of_table(Table table, std::span<const Id> ids, Driver driver);
 
+    [[nodiscard]] std::vector<Bytes> field_names() const;
     // For a statement that does not accept further columns, such as an aggregate.
     void drop_spellings(const LoadForm& form);
     // Checks the spelling of the key against a row of the query, and removes the columns for that.

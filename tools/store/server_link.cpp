@@ -102,14 +102,20 @@ Result<StoreDescription> ServerLink::describe() {
                             .sends_changes = asks_for_changes_};
 }
 
-Result<Jobs> ServerLink::next_jobs(std::int64_t schema) {
+Result<Jobs> ServerLink::next_jobs(std::int64_t schema, const Backend* backend) {
     std::vector<Bytes> command{"STORE", "NEXT", store_, "COUNT", kBatchSize, "BLOCK", "1000", "CHANGES"};
     if (!asks_for_changes_) command.pop_back();
     if (asks_for_traces_) command.emplace_back("TRACES");
     std::string digest;
-    if (schema_ && std::exchange(*schema_, schema) != schema) {
+    if (schema_ && (schema_ != schema || has_sent_columns_ != (backend != nullptr))) {
+        schema_ = schema;
+        has_sent_columns_ = backend != nullptr;
         digest = std::to_string(schema);
         command.insert(command.end(), {"SCHEMA", digest});
+        if (backend != nullptr) {
+            command.emplace_back("COLUMNS");
+            for (const Bytes column : backend->columns()) command.push_back(column);
+        }
     }
     KEEL_TRY(send(command));
     Jobs jobs;

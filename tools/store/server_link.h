@@ -34,7 +34,8 @@ class ServerLink {
     // Follows describe(). The digest of the schema with which the cached rows were loaded, or 0 if it is unknown.
     [[nodiscard]] std::int64_t schema() const { return schema_.value_or(0); }
     // Follows describe(). Empty after a second without jobs. The server keeps `schema` for the next connector.
-    [[nodiscard]] Result<Jobs> next_jobs(std::int64_t schema);
+    // `backend` has the columns, and is null while the database is down.
+    [[nodiscard]] Result<Jobs> next_jobs(std::int64_t schema, const Backend* backend);
     // Only buffers the request, until flush() or the next command. Jobs run in order, so a traced one is reported with the
     // time since the previous result.
     void finish(std::int64_t id, const Outcome& outcome, Driver driver);
@@ -52,7 +53,8 @@ class ServerLink {
     std::string store_;
     bool asks_for_changes_ = false;
     bool asks_for_traces_ = false;
-    std::optional<std::int64_t> schema_;  // none if the server is of an earlier release
+    std::optional<std::int64_t> schema_;    // none if the server is of an earlier release
+    std::optional<bool> has_sent_columns_;  // with the last SCHEMA; none before the first
     std::vector<std::int64_t> traced_ids_;
     std::chrono::steady_clock::time_point job_began_;
     std::string output_;

@@ -35,6 +35,7 @@ class SqliteBackend final : public Backend {
     }
 
     [[nodiscard]] Bytes signature() const override { return query_.layout().signature; }
+    [[nodiscard]] std::vector<Bytes> columns() const override { return query_.layout().field_names(); }
 
     Result<bool> is_table_unchanged() override {
         KEEL_TRY(db_.begin_job());

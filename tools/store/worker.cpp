@@ -51,7 +51,7 @@ class Worker {
         record(connect());
         while (!stop_.stop_requested()) {
             KEEL_TRY(invalidate_if_stale(link));  // before the server records a new schema
-            KEEL_TRY(const Jobs jobs, link.next_jobs(schema_));
+            KEEL_TRY(const Jobs jobs, link.next_jobs(schema_, backend_.get()));
             if (follow_reload() && jobs.ids.empty()) record(connect());
             if (!jobs.ids.empty()) answer(jobs, link);
             for (const auto& [id, job] : jobs.writes) {
