@@ -212,7 +212,21 @@ void Replicator::look_at_settings() {
                  parts_->node.voters().lacks_majority();
 }
 
+namespace {
+
+constexpr ErrorText kUnelectedVoter{
+    "MISCONF This voter cannot become primary until it can write to its disk. See the server log"};
+
+// It cannot record its election, but no other server has newer data, so it serves reads meanwhile.
+bool is_sole_voter_with_failed_disk(const repl::VoterGroup& voters, const SettingsView& settings) {
+    return settings.replication.consistency_voters == 1 && !settings.cluster_enabled && voters.is_voter() &&
+           voters.record().voters.all.size() == 1 && voters.own_health() == repl::VoterHealth::disk_error;
+}
+
+}  // namespace
+
 const ErrorText* Replicator::refusal_of_writes() const {
+    if (asks_again_ && refusal_of_reads() == nullptr) return &kUnelectedVoter;
     const Replication& settings = parts_->deps.settings.replication;
     if (role_.is_replica) return settings.read_only ? &errors::kReadOnly : nullptr;
     if (node().voters().lacks_majority()) return &errors::kNoReplicas;
@@ -236,7 +250,8 @@ std::size_t Replicator::good_sentinels() const {
 
 const ErrorText* Replicator::refusal_of_reads() const {
     if (!role_.has_data) return &errors::kNothingLoaded;
-    if (asks_again_) return &errors::kLoading;
+    if (asks_again_)
+        return is_sole_voter_with_failed_disk(node().voters(), parts_->deps.settings) ? nullptr : &errors::kLoading;
     const bool is_stale = role_.is_replica && !node().link().up();
     return is_stale && !parts_->deps.settings.replication.serve_stale_data ? &errors::kMasterDown : nullptr;
 }

@@ -33,6 +33,7 @@ constexpr ErrorText kSessionLost{
 }  // namespace
 
 Error redirect_to_primary(Server& server, Session& session, const Call& call, const ErrorText& otherwise) {
+    if (server.replicator.asks_again()) return errors::kLoading;  // there is no other primary
     if (auto redirect = server.replicator.redirect_for(session)) return *std::move(redirect);
     if (!server.cluster) return otherwise;
     const bool reads_replica = std::exchange(session.reads_replica, false);

@@ -4,6 +4,8 @@
 #include <fmt/core.h>
 
 #include "protocol/base/log.h"
+#include "protocol/resp/errors.h"
+#include "server/replication/replicator.h"
 
 namespace keel::stores {
 
@@ -90,6 +92,8 @@ void Store::note_tracked_read(Bytes key) {
 }
 
 Status Store::check_on_replica(KeyState state, Access access) {
+    // A restarted primary may have missed invalidations, or hold write-through values that were never committed.
+    if (deps.replicator.asks_again()) return errors::kLoading;
     if (is_write(access) || access == Access::migrate)
         return Error{fmt::format("READONLY the keys of backing store '{}' are written on the primary", settings.name)};
     if (state != KeyState::stale && state != KeyState::missing) return {};

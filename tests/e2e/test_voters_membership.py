@@ -196,6 +196,22 @@ def full_disk(server):
     os.remove(server.file("filler"))
 
 
+def test_a_single_voter_that_restarts_on_a_full_disk_serves_eventual_reads(start):
+    config = {**AOF, "consistency-voters": 1, "replica-read-only": "no", "backing-store": "s s: read-through"}
+    server = start(config, surroundings=[SmallDisk(1)])
+    with server.client() as c:
+        wait_for(lambda: c("CONSISTENCY", "STRONG", "SET", "k", "v") == "OK")
+    stop(server)
+    with full_disk(server):
+        start_again(server)
+        server.wait_log("Cannot write the voter file")
+        with server.client() as c:
+            assert c("GET", "k") == b"v" and c("SET", "k", "w").startswith("MISCONF")
+            assert c("CONSISTENCY", "STRONG", "GET", "k").startswith("LOADING") and c("GET", "s:1").startswith("LOADING")
+    with server.client() as c:
+        wait_for(lambda: c("CONSISTENCY", "STRONG", "GET", "k") == b"v")
+
+
 @pytest.mark.parametrize("command", ["FAILOVER", "REPLICAOF"])
 def test_a_voter_with_a_full_disk_does_not_take_over_later(start, command):
     first = start(VOTERS)
