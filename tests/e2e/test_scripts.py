@@ -2,7 +2,8 @@
 """Scripts and functions: the sandbox, long runs, the cache, DUMP and RESTORE with the live peer. What scripts compute and
 answer is compared with redis-server 7.0 command by command in tests/differential (family scripts).
 
-The tests of the sandbox name the flaw of Redis' Lua (2015 to 2026) whose kind they show closed; docs/guides/security.md lists them.
+The tests of the sandbox name the flaw of Redis' Lua (2015 to 2026) whose kind they show closed;
+docs/reference/security-details.md lists them.
 """
 import hashlib
 import re
