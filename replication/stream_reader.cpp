@@ -18,6 +18,20 @@ namespace {
 constexpr std::size_t kBatchRequests = 64;
 constexpr std::size_t kBatchBytes = 64 * 1024;
 
+// Passes on and removes the epoch records among these control commands; their replication IDs identify them. Other
+// records wait for the end of the batch. But an AOF that is truncated in the following data must have the new epoch,
+// as no partial resync would send the record again.
+void pass_on_epoch_records(Bytes commands, std::vector<std::string>& records, StreamListener& listener) {
+    for (auto record = records.begin(); record != records.end();) {
+        if (record->starts_with("epoch ") && commands.find(*record) != Bytes::npos) {
+            listener.on_record(*record);
+            record = records.erase(record);
+        } else {
+            ++record;
+        }
+    }
+}
+
 }  // namespace
 
 RequestLimits StreamReader::no_limits() {
@@ -201,6 +215,7 @@ void StreamReader::pass_on(Bytes input, std::size_t parsed) {
         const int db_after = run.end > closed_ ? closed_db_ : run.db_after;
         listener_.on_applied({bytes, run.data, passed_db_, db_after, has_blocks ? &spliced : nullptr});
         passed_db_ = db_after;
+        if (!run.data) pass_on_epoch_records(bytes, records_, listener_);
         at = end;
     }
     if (in_unit_ && at < parsed) unit_ += input.substr(at, parsed - at);
