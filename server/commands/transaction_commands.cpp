@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/transaction_commands.h"
 
+#include "protocol/base/words.h"
+#include "server/replication/primary_connection.h"
 #include "server/server.h"
 
 namespace keel {
@@ -9,6 +11,26 @@ namespace {
 
 constexpr std::size_t kMostSpare = 16;
 constexpr std::size_t kSpareBytes = 64 * 1024;
+
+bool is_promotion(const Call& call) {
+    const Bytes name = call.command->spec().name;  // not affected by rename-command
+    const Command* const parent = call.command->parent();
+    const bool is_no_one = equal_nocase(call.words.back(), "one");
+    if (parent == nullptr) return (name == "replicaof" || name == "slaveof") && is_no_one;
+    if (parent->spec().name != "cluster") return false;
+    return name == "reset" || (name == "replicate" && is_no_one) ||
+           (name == "failover" && equal_nocase(call.words.back(), "takeover"));
+}
+
+// A promotion applies the writes that the primary has sent. They must precede the transaction, and count for WATCH.
+[[gnu::noinline]] void drain_before_promotion(Server& server, Transaction& transaction) {
+    if (!server.replicator.follows() || transaction.aborted || transaction.broken) return;
+    bool promotes = false;
+    transaction.queue.each([&promotes](const Call& call) { promotes = promotes || is_promotion(call); });
+    if (!promotes) return;
+    server.stream.hand_over();  // this replica's own writes precede them in the AOF
+    server.replicator.primary_connection().drain();
+}
 
 }  // namespace
 
@@ -45,6 +67,8 @@ Status TransactionCommands::exec(Context& cx) {
     Session& session = session_of(cx);
     if (!session.in_transaction()) return errors::kExecWithoutMulti;
     const bool expired = server_.watches.has_expired(session);
+    if (has(session.transaction->flags, Flag::admin)) [[unlikely]]
+        drain_before_promotion(server_, *session.transaction);
     std::unique_ptr<Transaction> transaction = server_.end_transaction(session);
     if (transaction->aborted) return errors::kExecAbort;
     if (transaction->broken || expired) {

@@ -142,6 +142,7 @@ std::unique_ptr<const Session> PrimaryConnection::describe_as_client() const {
 }
 
 void PrimaryConnection::drain() {
+    if (std::exchange(is_drained_, true)) return;
     applier_.allow_waiting(false);
     for (std::uint64_t before = 0; link_ && link_->received_bytes() != before;) {
         before = link_->received_bytes();
@@ -160,6 +161,7 @@ void PrimaryConnection::hurry() {
 }
 
 bool PrimaryConnection::receive() {
+    is_drained_ = false;
     // A failover may depend on what a lost primary has sent.
     if (hurries_until_us_ != 0 && deps_.clock.steady_us() >= hurries_until_us_) hurries_until_us_ = 0;
     applier_.allow_waiting(link_ != nullptr && link_->state() != OutgoingLink::State::ended && hurries_until_us_ == 0);

@@ -49,7 +49,8 @@ class PrimaryConnection {
     }
     // Passes received bytes to the state machine. Returns true if there is more to do at once.
     bool receive();
-    // Before a promotion: applies everything that has arrived.
+    // Before a promotion: applies everything that has arrived. Further calls in this event-loop iteration do nothing,
+    // so a transaction that begins with one sees no later write of the primary.
     void drain();
 
     // Another voter suspects the primary, or is to take over. Only a replica that has applied all it was sent can tell whether
@@ -82,6 +83,7 @@ class PrimaryConnection {
     std::unique_ptr<OutgoingLink> closed_second_;
     bool link_opened_ = false;
     bool second_opened_ = false;
+    bool is_drained_ = false;
     std::uint64_t link_bytes_ = 0;  // received, and counted
     std::uint64_t client_id_ = 0;
     std::int64_t hurries_until_us_ = 0;
