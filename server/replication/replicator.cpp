@@ -26,6 +26,7 @@
 #include "server/replication/confirmations.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/replicator_parts.h"
+#include "server/script/scripting.h"
 #include "server/session/pause.h"
 #include "server/session/sessions.h"
 #include "server/storage/append_log.h"
@@ -167,7 +168,8 @@ void Replicator::lead() {
     Parts& parts = *parts_;
     parts.full_sync.keep_old_data();
     parts.deps.stream.hand_over();  // as in work()
-    parts.primary.drain();
+    // A script can run CLUSTER FAILOVER TAKEOVER. The stream must not change its keys, or delete its library.
+    if (parts.deps.scripting.runner.running() == nullptr) parts.primary.drain();
     parts.node.lead();
 }
 

@@ -7,7 +7,7 @@ import signal
 import pytest
 
 from clusters import cluster, start_again, stop
-from group import digest, replication, syncs, together
+from group import QUICK, digest, replica_of, replication, syncs, together
 from keel import SEED, keel_only, plain_only, wait_for
 from levels import AOF, call, code, voter_group, wait_until_promoted
 from migrations import wait_until_blocked
@@ -184,3 +184,44 @@ def test_a_paused_voter_acknowledges_writes_and_sleeps_on_what_it_cannot_queue(s
     assert call(others[0], "GET", "k") == b"1"
     assert call(others[0], "CLIENT", "UNPAUSE") == "OK"
     together(*servers)
+
+
+def append_and_wait(primary, replica):
+    """Appends 2,000 bytes to `n`, and waits until the replica has read that command."""
+    before = int(replica.info("stats")["total_net_repl_input_bytes"])
+    assert call(primary, "APPEND", "n", "x" * 2000) >= 2000
+    wait_for(lambda: int(replica.info("stats")["total_net_repl_input_bytes"]) > before + 2000)
+
+
+@pytest.mark.parametrize("kind, watched", [("plain", "n"), ("plain", "other"), ("voters", "other"), ("cluster", "{n}other")])
+def test_pending_writes_precede_a_transaction_with_a_promotion(start, kind, watched):
+    if kind == "plain":
+        primary = start(QUICK)
+        replica = replica_of(start, primary)
+    else:
+        primary, replica, *_ = voter_group(start) if kind == "voters" else cluster(start, 1, 1)
+    assert call(primary, "INCR", "n") == 1
+    together(primary, replica)
+    promotion = ["CLUSTER", "FAILOVER", "TAKEOVER"] if kind == "cluster" else ["REPLICAOF", "NO", "ONE"]
+    with replica.client() as c:
+        assert kind != "cluster" or c("READONLY") == "OK"
+        assert c.pipeline([["WATCH", watched], ["CLIENT", "PAUSE", 600_000, "WRITE"]]) == ["OK", "OK"]
+        append_and_wait(primary, replica)
+        assert c("STRLEN", "n") == 1
+        replies = c.pipeline([["MULTI"], ["STRLEN", "n"], promotion, ["STRLEN", "n"], ["EXEC"], ["CLIENT", "UNPAUSE"]])
+    assert replies[-2] == (None if watched == "n" else [2001, "OK", 2001])
+
+
+def test_a_takeover_in_a_function_does_not_apply_pending_writes(start):
+    primary, replica = cluster(start, 1, 1)
+    library = """#!lua name=library
+        redis.register_function{function_name='take_over', flags={'no-writes'}, callback=function(keys)
+            return {redis.call('CLUSTER', 'FAILOVER', 'TAKEOVER'), redis.call('STRLEN', keys[1])}
+        end}"""
+    assert call(primary, "FUNCTION", "LOAD", library) == b"library"
+    together(primary, replica)
+    with replica.client() as c:
+        assert c.pipeline([["READONLY"], ["CLIENT", "PAUSE", 600_000, "WRITE"]]) == ["OK", "OK"]
+        assert call(primary, "FUNCTION", "FLUSH", "SYNC") == "OK"
+        append_and_wait(primary, replica)
+        assert c.pipeline([["FCALL_RO", "take_over", 1, "n"], ["CLIENT", "UNPAUSE"]]) == [["OK", 0], "OK"]
