@@ -49,6 +49,7 @@ void PlaceReader::read(Bytes line, std::uint64_t log_offset) {
     } else if (kind == ':' && line.starts_with(':')) {
         line.remove_prefix(1);
         history_ = line.substr(0, line.find_first_of("\r\n"));
+        differs_from_stream_ = differs_from_stream_ || history_.empty();
         ahead_ = *number - log_offset;
         local_bytes_ = 0;
     }
@@ -56,7 +57,7 @@ void PlaceReader::read(Bytes line, std::uint64_t log_offset) {
 
 std::optional<StreamPlace> PlaceReader::at(std::uint64_t log_offset) const {
     if (history_.empty()) return std::nullopt;
-    return StreamPlace{history_, log_offset + ahead_ - local_bytes_before(log_offset)};
+    return StreamPlace{history_, log_offset + ahead_ - local_bytes_before(log_offset), differs_from_stream_};
 }
 
 }  // namespace keel::aof

@@ -7,6 +7,7 @@
 //     *3 CRLF $3 CRLF SET ...       each byte of a command is a byte of the stream
 //     #REPL+e CRLF                  0xe bytes of the stream are not here: only replicas need them (PING, PUBLISH)
 //     #REPL-17 CRLF                 the next 0x17 bytes of commands are not in the stream: a SELECT, or a replica's own writes
+//     #REPL:0: CRLF                 up to the next position, the replicas received other commands (redis.set_repl)
 //
 // Always true: a line stands in front of the first command that it is about, so that a file that lost its end is right up
 // to there.
@@ -24,6 +25,7 @@ namespace keel::aof {
 struct StreamPlace {
     std::string history;
     std::uint64_t offset = 0;
+    bool differs_from_stream = false;  // the replicas received another version of a script in this AOF
 };
 
 [[nodiscard]] std::string place_line(const StreamPlace& place);
@@ -39,15 +41,15 @@ class PlaceReader {
     void read(Bytes line, std::uint64_t log_offset);
     // The place behind so many bytes of commands; nothing if no line said one.
     [[nodiscard]] std::optional<StreamPlace> at(std::uint64_t log_offset) const;
-
-  private:
     // How much of the last local range is in front of this offset. A truncated file lacks the rest.
     [[nodiscard]] std::uint64_t local_bytes_before(std::uint64_t log_offset) const;
 
+  private:
     std::string history_;
     std::uint64_t ahead_ = 0;  // the stream's offset less the log's, modulo 2^64
     std::uint64_t local_begin_ = 0;
     std::uint64_t local_bytes_ = 0;
+    bool differs_from_stream_ = false;
 };
 
 }  // namespace keel::aof

@@ -64,6 +64,10 @@ class Replay {
     [[nodiscard]] bool ends_in_foreign_file() const { return ends_in_foreign_file_; }
     // ... and where that is in the replication stream, if the log says so.
     [[nodiscard]] std::optional<StreamPlace> place() const { return places_.at(chain_.offset()); }
+    // The data is that of the RDB base: at most the SELECT that begins a replica's incremental file has run.
+    [[nodiscard]] bool ends_at_base() const {
+        return commands() == 0 || (commands() == 1 && places_.local_bytes_before(chain_.offset()) > 0);
+    }
 
   private:
     [[nodiscard]] Result<bool> nothing_follows() const;

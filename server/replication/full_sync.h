@@ -25,7 +25,8 @@ namespace keel {
 struct LoadedPosition {
     std::optional<repl::Place> place;
     int db = 0;
-    bool is_modified = false;  // the snapshot is that of a replica whose data differs from its primary's
+    bool is_modified = false;          // the snapshot is that of a replica whose data differs from its primary's
+    bool differs_from_stream = false;  // as in aof::StreamPlace
 };
 
 class FullSync {

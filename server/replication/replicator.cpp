@@ -69,6 +69,7 @@ void Replicator::note_loaded(std::span<const std::pair<std::string, std::string>
 void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
     parts_->node.restore_divergence(place.history);
     auto history = repl::History::parse(place.history, place.offset);
+    parts_->loaded.differs_from_stream = place.differs_from_stream;
     if (db < 0) db = parts_->loaded.db;
     parts_->loaded.place =
         history ? repl::Place{std::move(*history), db} : repl::parse_modified(place.history, place.offset, db);
@@ -110,6 +111,14 @@ Status Replicator::begin() {
         // A voter logs and acknowledges a queued command before it runs.
         if (parts.node.voters().has_list() && parts.deps.append_log.figures().failed_commands > 0)
             place->is_modified = true;
+        if (parts.loaded.differs_from_stream && !place->is_modified && !parts.node.voters().has_list()) {
+            log_notice(
+                "The AOF differs from the replication stream because a script used redis.set_repl: replication "
+                "continues with a full resynchronization");
+            // No backlog has this byte. The history stays, as Sentinel and the backing stores identify the data by it.
+            if (!leads) place->history.branch(parts.new_id(), place->history.epoch());
+            place->history.advance(1);
+        }
         parts.node.restore(*place, leads);
         parts.deps.append_log.note_new_history();
     }

@@ -141,7 +141,7 @@ Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manif
     parts_->ends_in_foreign_file = replay.ends_in_foreign_file();
     if (const auto place = replay.place())
         deps_.replication.note_loaded(*place, applier.database());
-    else if (replay.commands() > 0)
+    else if (!replay.ends_at_base())
         deps_.replication.forget_loaded();
     return replay.chain();
 }

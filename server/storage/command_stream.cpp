@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "conf/settings/replication.h"
 #include "datatypes/command/effects.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/time_records.h"
@@ -99,8 +100,10 @@ template <typename Form>
 [[gnu::noinline]] void CommandStream::write_selectively(int db, const Form& command, Propagation to) {
     const bool has_aof = deps_.append_log.on();
     const bool has_replicas = deps_.role.feeds_replicas;
-    const bool to_aof = has_aof && includes(to, Propagation::aof);
     const bool to_replicas = has_replicas && includes(to, Propagation::replicas);
+    // A voter keeps its position across a restart, so its AOF needs every write that the other voters have there.
+    const bool to_voters = to_replicas && deps_.settings.replication.consistency_voters > 0;
+    const bool to_aof = has_aof && (includes(to, Propagation::aof) || to_voters);
     if (!to_aof && !to_replicas) return;
     if (has_aof && has_replicas && to_aof != to_replicas && !aof_version_) aof_version_ = stream_;
     if (to_replicas || !aof_version_) stream_.command(db, command);

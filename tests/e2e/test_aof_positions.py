@@ -5,9 +5,9 @@ import signal
 
 import pytest
 
-from group import QUICK, linked, primary, replica_of, replication, together
+from group import QUICK, linked, primary, replica_of, replication, syncs, together
 from keel import keel_only, plain_only, stopped, wait_for
-from levels import call, faulty_fsync
+from levels import call, faulty_fsync, voter_group, wait_until_promoted, wait_until_ready
 from resp import encode
 from test_voters_availability import AOF, WRITABLE, group, serving
 from test_voters_membership import start_again, stop
@@ -221,9 +221,71 @@ def test_a_script_with_two_versions_keeps_the_offset(start, mode):
     with open(source.config_file, "a") as config:
         config.write("replicaof 127.0.0.1 %d\n" % replica.port)
     restart(source)
-    assert (replication(source)["master_replid"], offset(source)) == (history, together_at)
+    restarted = replication(source)
+    assert (restarted["master_replid2"], int(restarted["second_repl_offset"])) == (history, together_at + 1)
     stop(source)
     aof.write_bytes(content[:content.rindex(b"#REPL:")])
     restart(source)
     assert call(source, "GET", "n") == b"1"
-    assert replication(source)["master_replid"] != history
+    assert history not in replication(source).values()
+
+
+def increment_in_mode(server, mode):
+    script = "redis.call('INCR', 'n') redis.set_repl(redis.%s) return redis.call('INCR', 'n')" % mode
+    assert call(server, "EVAL", script, 0) == 2
+
+
+@pytest.mark.parametrize("mode, role, expected", [("REPL_AOF", "primary", b"2"), ("REPL_REPLICA", "primary", b"1"),
+                                                  ("REPL_REPLICA", "replica", b"2")])
+def test_a_restart_after_a_script_with_two_versions_leaves_equal_data(start, mode, role, expected):
+    source = primary(start, {**AOF, "repl-ping-replica-period": 3600})
+    other = replica_of(start, source, QUICK)
+    linked(other)
+    increment_in_mode(source, mode)
+    wait_for(lambda: offset(other) == offset(source))
+    stop(source, signal.SIGTERM)
+    wait_for(lambda: replication(other)["master_link_status"] == "down")
+    if role == "replica":
+        assert call(other, "REPLICAOF", "NO", "ONE") == "OK"
+        with open(source.config_file, "a") as config:
+            config.write("replicaof 127.0.0.1 %d\n" % other.port)
+    restart(source)
+    linked(source if role == "replica" else other)
+    assert [call(server, "GET", "n") for server in (source, other)] == [expected] * 2
+
+
+def test_the_aof_of_a_voter_has_the_writes_for_replicas(start):
+    source, *_ = servers = voter_group(start, AOF)
+    increment_in_mode(source, "REPL_REPLICA")
+    together(*servers)
+    stop(source, signal.SIGTERM)
+    restart(source)
+    wait_until_ready(servers)
+    assert [call(server, "GET", "n") for server in servers] == [b"2"] * 3
+
+
+def test_the_epoch_precedes_its_writes_in_the_aof(start):
+    """In the previous epoch, the voter would stay `recovering`, and never count for a majority."""
+    _, successor, late = servers = voter_group(start, AOF)
+    together(*servers)
+    stop(late, signal.SIGTERM)
+    wait_until_promoted(successor)
+    write = ["SET", "key", 1]
+    assert call(successor, *write) == "OK"
+    restart(late)  # receives the epoch record and the write together
+    crash_after(late, write)
+    restart(late)
+    wait_until_ready(servers)
+
+
+def test_a_file_that_ends_after_its_first_select_has_the_position_of_the_base(start):
+    source = primary(start, {"repl-ping-replica-period": 3600})
+    assert call(source, "INCR", "n") == 1
+    replica = replica_of(start, source, AOF)
+    linked(replica)
+    crash_after(replica, ["SELECT", 0])
+    assert b"#REPL:" not in incremental_file(replica).read_bytes()
+    assert call(source, "INCR", "n") == 2
+    restart(replica)
+    together(source, replica)
+    assert syncs(source) == (1, 1)
