@@ -620,7 +620,7 @@ std::uint64_t ReplicaLink::max_stored_bytes() const {
 // What does not fit stays with the primary. While the snapshot comes on the same connection, the primary is asked to keep it,
 // and what is on its way is taken all the same.
 std::size_t ReplicaLink::keep_stream(Bytes bytes) {
-    constexpr std::size_t kPiece = 256 * 1024;
+    constexpr std::size_t kPiece = 256 * 1024 - 1;  // a string also allocates its terminator
     const bool beside_snapshot = state_ == State::receiving && second_.phase == Second::Phase::none;
     if (beside_snapshot && stored_bytes_ + bytes.size() > max_stored_bytes() && !std::exchange(stopped_stream_, true)) {
         log_notice(
@@ -635,8 +635,13 @@ std::size_t ReplicaLink::keep_stream(Bytes bytes) {
     const Bytes some = beside_snapshot ? bytes : bytes.substr(0, room);
     if (some.empty()) return 0;
     stored_is_part_ = false;
-    if (stored_.empty() || stored_.back().size() + some.size() > kPiece) stored_.emplace_back();
-    stored_.back() += some;
+    // Each piece is filled: only the stored bytes are exempt from maxmemory, not spare capacity.
+    for (Bytes rest = some; !rest.empty();) {
+        if (stored_.empty() || stored_.back().size() >= kPiece) stored_.emplace_back().reserve(kPiece);
+        const Bytes part = rest.substr(0, kPiece - stored_.back().size());
+        stored_.back() += part;
+        rest.remove_prefix(part.size());
+    }
     stored_bytes_ += some.size();
     return some.size();
 }

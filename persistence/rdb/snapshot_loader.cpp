@@ -351,6 +351,8 @@ void SnapshotLoader::take(Bytes key, const ValueRef& value) {
 }
 
 Status SnapshotLoader::settle() {
+    // A check adds no keys. It may run in a child process, which lacks the tier's threads and shares its file.
+    if (options_.witness != nullptr) return {};
     for (std::size_t i = 0; i < waiting_count_; ++i) db_->table().prefetch_line(waiting_[i].hash);
     while (waiting_count_ > 0) {
         const Waiting& one = waiting_[waiting_count_ - 1];

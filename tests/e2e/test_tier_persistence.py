@@ -144,6 +144,36 @@ def test_replicas_have_their_own_tiers(start, method, load, ignores_maxmemory):
         assert plain.info("tier")["tier_cooled_values"] == "0"
 
 
+def test_a_full_resync_begins_while_the_replica_cools_values(start):
+    """The child process that checks the snapshot must not wait for the tier's threads, which it lacks."""
+    primary, replica = start(ROOMY), start(ROOMY)
+    with primary.client() as c, replica.client() as r:
+        write(c, range(10))
+        limit = stat(r, "used_memory") + 4 * MB
+        write(r, range(3000), version=9)
+        assert r.pipeline([["DEBUG", "TIER-FAULT", "WRITE-DELAY", 500], ["CONFIG", "SET", "maxmemory", limit],
+                           ["REPLICAOF", "127.0.0.1", primary.port]]) == ["OK"] * 3
+        group.together(primary, replica)
+
+
+@fork_only
+def test_the_stream_that_a_replica_buffers_in_a_full_resync_does_not_count_for_maxmemory(start):
+    def counted_bytes():
+        info = replica.info("memory")
+        return int(info["used_memory"]) - int(info["mem_not_counted_for_evict"])
+
+    primary = start({**ROOMY, "rdb-key-save-delay": 100_000})
+    with primary.client() as c:
+        write(c, range(3000))
+        replica = group.replica_of(start, primary, ROOMY)
+        replica.wait_log("receiving a snapshot")
+        before = counted_bytes()
+        for count in range(1, 121):
+            assert c("SET", "large", noise(count, size=70_000)) == "OK"
+            wait_for(lambda: int(replica.info("memory")["mem_replica_full_sync_buffer"]) >= count * 70_000, pause=0.001)
+        assert counted_bytes() - before < 2 * MB
+
+
 def test_a_replica_serves_reads_while_its_stream_waits_for_a_value(start):
     primary = start({**ROOMY, "repl-ping-replica-period": 9000})
     replica = group.replica_of(start, primary, ROOMY)
