@@ -89,7 +89,9 @@ def test_tls_ipv6_io_threads_and_the_permissions_of_the_guide(private_network, s
                     "io-threads": 2, "io-threads-always-active": "yes"})
     server.at_end(authority.remove)
     write(server, re.search("ACL SETUSER backup .*", guide)[0].split(), ["SET", "snapshot", os.urandom(1 << 20)],
-          ["ACL", "SETUSER", "restorer", "on", ">PASSWORD", *re.search("ACL user needs `(.*?)`", guide)[1].split()])
+          ["ACL", "SETUSER", "restorer", "on", ">PASSWORD", *re.search("ACL user needs `(.*?)`", guide)[1].split()],
+          ["ACL", "SETUSER", "restorer", *re.search("Search indexes need `(.*?)`", guide)[1].split()],
+          *map(str.split, ["FT.CREATE i SCHEMA t TEXT", "FT.ALIASADD a i", "FT.SYNUPDATE i g x y", "FT.DICTADD d x"]))
     archive.options += ["--cacert", authority.path("ca.crt"), "--cert", certificate, "--key", key]
     writer = archive.run("--server", "rediss://backup:PASSWORD@[::1]:%d" % port)
     moment = write(server, ["SELECT", 1], ["SET", "stream", os.urandom(1 << 20)], ["FUNCTION", "LOAD", data.LIBRARY])
