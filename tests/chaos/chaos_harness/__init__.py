@@ -18,6 +18,7 @@
     queries/               the clients and checks of --queries
     sites/                 the deployment, clients and checks of --sites
     kubernetes/            --kubernetes: the manifests and scripts of packaging/kubernetes under a simulated kubelet
+    soak/                  tools/soak: a shop that uses all features together, for a long time
     ledger, checks         the record of all writes, and its comparison with the servers' data
     deployment             shards of nodes; voter_group, sentinel_group and cluster operate one topology each
     node, config, volume   one server process, its configuration and its file system

@@ -83,12 +83,13 @@ class RedisPyClient(Client):
     def _connect(self) -> Any:
         """Creates the library's client object."""
 
-    def send(self, commands: list[Command]) -> object:
+    def send(self, commands: list[Command], **options: str) -> object:
+        """`options` are those of the library's execute_command()."""
         try:
             if self._library is None:
                 self._library = self._connect()
             if len(commands) == 1:
-                return self._library.execute_command(*commands[0])
+                return self._library.execute_command(*commands[0], **options)
             transaction = self._client_for(commands[0][1]).pipeline(transaction=True)
             for command in commands:
                 transaction.execute_command(*command)

@@ -38,7 +38,7 @@ def view_of(node: Server) -> dict[str, Entry]:
     return view
 
 
-def _key_in(slots: range, prefix: str) -> str:
+def key_in(slots: range, prefix: str) -> str:
     return next(key for key in (f"{prefix}{number}" for number in itertools.count()) if slot_of(key) in slots)
 
 
@@ -53,7 +53,7 @@ class Cluster(Deployment):
             slots = range(number * SLOTS // count, (number + 1) * SLOTS // count)
             primary.call("CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
             primary.call("CLUSTER", "SET-CONFIG-EPOCH", number + 1)
-            self.add_shard(Shard([primary], primary), _key_in(slots, "probe"))
+            self.add_shard(Shard([primary], primary), key_in(slots, "probe"))
         replicas = [(self.new_node(), shard) for shard in self.shards for _ in range(2 if self.options.voters else 1)]
         for node, _ in replicas:
             self._start_empty(node)

@@ -45,7 +45,7 @@ def credentials(options: Options, user: str) -> dict[str, str]:
     return {"username": user, "password": PASSWORD} if options.acl or (options.levels and user == "app") else {}
 
 
-def _listener(options: Options) -> list[str]:
+def listener(options: Options) -> list[str]:
     lines = ["bind ::" if options.ipv6 else "bind 0.0.0.0", "protected-mode no"]
     if not options.tls:
         return lines + [f"port {PORT}"]
@@ -78,7 +78,7 @@ def _sites(options: Options) -> list[str]:
 
 
 def server_config(options: Options, host_name: str) -> list[str]:
-    lines = _listener(options) + PERSISTENCE[options.persistence]
+    lines = listener(options) + PERSISTENCE[options.persistence]
     lines += [f"io-threads {options.io_threads}", "enable-debug-command local"]
     lines += [f"{name} {value}" for name, value in options.timing.changed.items() if name not in SENTINEL_SETTINGS]
     if options.acl:
@@ -108,7 +108,7 @@ def server_config(options: Options, host_name: str) -> list[str]:
 
 
 def sentinel_config(options: Options, host_name: str, primary: str) -> list[str]:
-    lines = _listener(options)
+    lines = listener(options)
     if options.names:
         lines += ["sentinel resolve-hostnames yes", "sentinel announce-hostnames yes", f"sentinel announce-ip {host_name}"]
     lines += [f"sentinel monitor {GROUP} {primary} {PORT} 2"]

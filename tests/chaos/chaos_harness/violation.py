@@ -37,6 +37,11 @@ class Check(enum.Enum):
     HANDOVER = "a pod hands the primary role over before it stops"
     READINESS = "a pod is ready when its shard can rely on it"
     SECRET = "the password is on no command line, in no log and on no volume"
+    SHOP = "each service of the shop has exactly its acknowledged data"
+    BACKUP = "a restore has exactly the data that was acknowledged at its time"
+    PERMISSIONS = "the documented ACL rules suffice"
+    COVERAGE = "the run has used every feature"
+    FLAT = "memory, descriptors, disk use and latency stay flat"
 
 
 class Violation(Exception):
