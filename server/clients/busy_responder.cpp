@@ -95,7 +95,10 @@ void BusyResponder::on_ready(Connection& connection, std::uint32_t ready) {
         connection.ending = connection.ending || (ready & EPOLLRDHUP) != 0;
         return deps_.write_queue.add(connection);
     }
-    if ((ready & (EPOLLERR | EPOLLHUP)) != 0 && (ready & EPOLLIN) == 0) return deps_.sessions.close(connection);
+    if ((ready & (EPOLLERR | EPOLLHUP)) != 0 && (ready & EPOLLIN) == 0) {
+        if (!connection.has_postponed_requests()) return deps_.sessions.close(connection);
+        connection.ended = true;
+    }
     if ((ready & EPOLLIN) != 0) return read(connection);
     if ((ready & EPOLLRDHUP) != 0) connection.ending = true;
     write_early(connection);

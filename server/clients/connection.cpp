@@ -59,4 +59,12 @@ bool Connection::has_output() const {
     return !output.empty() || (tls != nullptr && !reading && !sending && tls->unsent());
 }
 
+bool Connection::has_postponed_requests() const {
+    if (parked == Parked::deferred || parked == Parked::room) return true;
+    const bool waits_for_output = parked == Parked::output && known && client_class != ClientClass::replica;
+    if (!resumed && !waits_for_output && !(parked == Parked::blocked && is_slicing)) return false;
+    // The parser holds a request that has a large argument. The socket is not read while a request is postponed.
+    return !input.empty() || !parser.at_start() || (rereads && parked != Parked::blocked);
+}
+
 }  // namespace keel

@@ -44,11 +44,7 @@ struct Connection final : Session {
     // There is something to be sent, or the socket has not taken yet what was.
     [[nodiscard]] bool has_output() const;
     // The server has postponed requests that it has read. They run even if the connection breaks, as they would have at once.
-    [[nodiscard]] bool has_postponed_requests() const {
-        const bool has_yielded = parked == Parked::output && output.bytes() < output_mark;
-        return parked == Parked::deferred ||
-               ((resumed || has_yielded || (parked == Parked::blocked && is_slicing)) && !input.empty());
-    }
+    [[nodiscard]] bool has_postponed_requests() const;
 
     // What the next send() returns, -errno for a failure, because a batch has sent already.
     static constexpr int kNotAhead = -0x7fffffff;

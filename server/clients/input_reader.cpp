@@ -53,7 +53,7 @@ void InputReader::on_ready(Connection& connection, std::uint32_t ready, const Re
     if ((ready & (EPOLLERR | EPOLLHUP)) != 0 && (ready & EPOLLIN) == 0) {
         if (!connection.has_postponed_requests()) return deps_.sessions.close(connection);
         connection.ended = true;
-        return;
+        return deps_.write_queue.add(connection);  // the writer discards its output
     }
     if ((ready & EPOLLOUT) != 0) deps_.write_queue.add(connection);
     if ((ready & (EPOLLRDHUP | EPOLLPRI)) != 0) [[unlikely]]

@@ -109,6 +109,7 @@ void OutputWriter::write(Connection& connection) {
         deps_.held.replace_failed(connection);
         share = std::min(share, deps_.held.sendable_bytes(connection));
     }
+    bool is_discarding = false;
     while (connection.has_output() && share > 0) {
         std::array<iovec, 64> pieces;
         const std::size_t count = session.output.gather(pieces.data(), pieces.size());
@@ -122,6 +123,8 @@ void OutputWriter::write(Connection& connection) {
             const std::size_t dropped = std::min(share, session.output.bytes());
             session.output.consume(dropped);
             session.bytes_out += dropped;
+            share -= dropped;
+            is_discarding = !session.output.empty();
             break;
         }
         const auto bytes = static_cast<std::size_t>(sent);
@@ -129,7 +132,7 @@ void OutputWriter::write(Connection& connection) {
         share -= bytes;
     }
     deps_.limits.account(connection);
-    resume_if_drained(connection);
+    if (!is_discarding) resume_if_drained(connection);  // a broken connection must not accumulate replies
     const bool done =
         session.close_after_reply || (connection.ended && session.parked == Parked::no && !connection.resumed);
     const bool waits = !session.output.empty() && deps_.held.must_wait(connection);

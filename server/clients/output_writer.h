@@ -13,6 +13,7 @@
 //      many libraries send a whole pipeline before they read.
 //   3. A client that has shut down its sending side receives all its replies before it is closed. The exception is a
 //      client that blocks or is paused: InputReader and RequestBatch close it, as Redis does.
+//   4. A broken connection stays open until its postponed requests have run. Its output is discarded meanwhile.
 #pragma once
 
 #include <cstddef>
