@@ -177,7 +177,10 @@ void apply_feed_settings(Server& server) {
 }
 
 [[gnu::noinline]] std::uint64_t cluster_buffer_bytes(Server& server) {
-    return server.cluster->transfers().buffer_bytes() + (server.fanout ? server.fanout->sessions().unsent_bytes() : 0);
+    // The largest reply, which the caller adds, may be one of these.
+    const std::size_t to_shards = server.fanout ? server.fanout->sessions().unsent_bytes() : 0;
+    return server.cluster->transfers().buffer_bytes() + to_shards -
+           std::min(to_shards, server.clients.largest_reply_bytes());
 }
 
 void set_up_fanout(Server& server) {
@@ -219,7 +222,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                   const std::uint64_t buffers =
                       stream_buffer_bytes(*this) + clients.oversized().bytes() + keyspace.views.extra_bytes() +
                       (cluster ? cluster_buffer_bytes(*this) : 0) + (tier ? tier->buffer_bytes() : 0) +
-                      (shares_keys ? sites->uncounted_bytes() : 0) + exporter->queue_bytes();
+                      (shares_keys ? sites->uncounted_bytes() : 0) + exporter->queue_bytes() +
+                      clients.largest_reply_bytes();
                   const std::uint64_t unreported =
                       untold.bytes() + keyspace.changes.memory_bytes() + search->uncounted_bytes();
                   return memory_against_limit(*scripting, buffers, unreported) + compaction.lasting_holes();

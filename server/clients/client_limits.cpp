@@ -153,6 +153,10 @@ void ClientLimits::close_for_output(Session& session) {
     deps_.sessions.close(session);
 }
 
+[[gnu::noinline]] void ClientLimits::note_reply(const Connection& connection) {
+    if (deps_.settings.memory.max_bytes != 0) largest_reply_.consider(connection);
+}
+
 // ---- Time ----
 
 void ClientLimits::cron(std::int64_t now_ms) {

@@ -20,6 +20,7 @@
 #include "conf/settings/clients.h"
 #include "conf/settings_view.h"
 #include "server/clients/connection.h"
+#include "server/clients/largest_reply.h"
 #include "server/clients/oversized_requests.h"
 #include "server/clients/upload_queue.h"
 
@@ -78,6 +79,10 @@ class ClientLimits {
             check_large_output(session, held);
     }
     void close_for_output(Session& session);
+    // A request has ended that may have had a large reply.
+    void note_reply(const Connection& connection);
+    [[nodiscard]] LargestReply& largest_reply() { return largest_reply_; }
+    [[nodiscard]] const LargestReply& largest_reply() const { return largest_reply_; }
     [[nodiscard]] std::size_t max_bulk_bytes() const;
     [[nodiscard]] static std::size_t max_output(const Connection& connection) {
         return connection.known ? kOutputHighWater : kUnauthenticatedBytes;
@@ -109,6 +114,7 @@ class ClientLimits {
     std::deque<std::uint64_t> large_unauthenticated_;  // ids, the oldest first
     UploadQueue uploads_;
     OversizedRequests oversized_;
+    LargestReply largest_reply_;
 };
 
 }  // namespace keel

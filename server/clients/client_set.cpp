@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 
 #include "datatypes/keyspace/lazy_free.h"
@@ -79,6 +80,16 @@ void ClientSet::each(absl::FunctionRef<void(Session&)> visit) const {
 void ClientSet::pushed_to(Session& session) {
     wrote_to(session);
     limits_.check_output(session);
+}
+
+// The reply of a blocked or sliced command has not passed the checks of RequestBatch.
+void ClientSet::wake(Session& session) {
+    Connection& connection = connection_of(session);
+    const bool has_late_reply = session.parked == Parked::no;
+    if (has_late_reply) limits_.note_reply(connection);
+    if (!has_late_reply || session.output.bytes() < ClientLimits::kOutputHighWater) return run_queue_.wake(connection);
+    session.parked = Parked::output;
+    write_queue_.add(connection);  // the writer resumes it
 }
 
 void ClientSet::wake_all(Parked why) {
@@ -211,9 +222,9 @@ void ClientSet::free_buried() {
 // What a client did not read may be gigabytes, whose freeing takes tenths of a second.
 void ClientSet::free_output(Connection& connection) {
     constexpr std::size_t kMuch = 1024 * 1024;
-    if (connection.output.memory_bytes() < kMuch) [[likely]]
+    const std::size_t bytes = std::max(connection.output.memory_bytes(), limits_.largest_reply().release(connection));
+    if (bytes < kMuch) [[likely]]
         return;
-    const std::size_t bytes = connection.output.memory_bytes();
     lazy_free_.submit(
         1, [owned = std::make_shared<OutputBuffer>(std::move(connection.output))] {}, bytes);
 }

@@ -99,7 +99,7 @@ class ClientSet final : public Sessions {
     void wrote_to(Session& session) override { write_queue_.add(connection_of(session)); }
     void pushed_to(Session& session) override;
     [[nodiscard]] bool is_sending(Session& session) const override { return connection_of(session).sending; }
-    void wake(Session& session) override { run_queue_.wake(connection_of(session)); }
+    void wake(Session& session) override;
     void wake_all(Parked why) override;
 
     // ---- Limits: see client_limits.h ----
@@ -111,6 +111,7 @@ class ClientSet final : public Sessions {
     void evict_clients() { limits_.evict_clients(); }
     [[nodiscard]] std::size_t memory_bytes() const { return limits_.memory_bytes(); }
     [[nodiscard]] OversizedRequests& oversized() { return limits_.oversized(); }
+    [[nodiscard]] std::size_t largest_reply_bytes() const { return limits_.largest_reply().bytes(); }
     [[nodiscard]] std::size_t recent_max_input() const { return limits_.recent_max_input(); }
     [[nodiscard]] std::size_t recent_max_output() const { return limits_.recent_max_output(); }
 

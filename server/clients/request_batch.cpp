@@ -244,6 +244,7 @@ template <TraceMode kMode>
                 continue;
             if (session.parked == Parked::no) session.parked = Parked::output;
         }
+        deps_.limits.note_reply(*connection);
         take_back(*connection, running_index() + 1);
         const bool is_sliced = session.parked == Parked::blocked && session.is_slicing;
         if ((session.parked == Parked::output || is_sliced) && deps_.budget.spent()) postpone(running_index() + 1);

@@ -103,8 +103,9 @@ void memory(const Server& server, MetricSink& out) {
     out.size("maxmemory", server.settings.memory.max_bytes);
     out.field("maxmemory_policy", eviction_policy_name(server));
     write_ratios(report, out);
-    write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0,
-                  (server.tier ? server.tier->buffer_bytes() : 0) + server.exporter->queue_bytes(), out);
+    const std::uint64_t other_bytes = (server.tier ? server.tier->buffer_bytes() : 0) + server.exporter->queue_bytes() +
+                                      server.clients.largest_reply_bytes();
+    write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0, other_bytes, out);
     out.field("mem_clients_slaves", report.clients_replica);
     out.field("mem_clients_normal", report.clients_normal);
     write_referenced_output(server.clients, out);

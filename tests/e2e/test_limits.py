@@ -219,6 +219,45 @@ def test_who_does_not_read_is_served_no_further(server, c):
         assert d("PING") == "PONG"
 
 
+@keel_only
+def test_sliced_reads_wait_for_a_client_that_does_not_read(start):
+    server = start({"slice-delay": 1})
+    with server.client() as c, server.client() as d:
+        c("RPUSH", "list", *[b"x" * 10_000] * 500)
+        d.send_raw(encode("LRANGE", "list", 0, -1) * 20 + encode("INCR", "done"))
+        wait_for(lambda: int(info_of(c)["mem_clients_normal"]) > 64 << 20, 60)
+        wait_for(lambda: all(int(info_of(c)["blocked_clients"]) == 0 for _ in range(10)), 60)
+        assert c("GET", "done") is None
+        assert [len(d.read()) for _ in range(20)] == [500] * 20
+        assert d.read() == 1
+
+
+def close_without_reading(server, c, requests):
+    with server.client() as d:
+        assert d("PING") == "PONG"
+        d.send_raw(requests + encode("INCR", "done"))
+    wait_for(lambda: int(info_of(c)["connected_clients"]) == 1, 60)
+
+
+@pytest.mark.parametrize("settings", [{}, {"io-threads": 2}, {"appendonly": "yes", "appendfsync": "always"}],
+                         ids=["default", "threads", "fsync"])
+def test_requests_behind_large_replies_run_although_the_client_has_gone(start, settings):
+    server = start(settings)
+    with server.client() as c:
+        c("SET", "big", b"x" * 3_000_000)
+        close_without_reading(server, c, (encode("GET", "big") + encode("INCR", "count")) * 30)
+        assert c("MGET", "count", "done") == [b"30", b"1"]
+
+
+def test_a_write_that_waits_for_eviction_runs_although_the_client_has_gone(start):
+    server = start({"maxmemory-policy": "volatile-lru"})
+    with server.client() as c:
+        c("EVAL", "for i = 1, 50000 do redis.call('setex', i, 9999, ARGV[1]) end", 0, "x" * 100)
+        c("CONFIG", "SET", "maxmemory", int(info_of(c)["used_memory"]) + 500_000)
+        close_without_reading(server, c, b"".join(encode("SETRANGE", "long%d" % i, 1_000_000, "x") for i in range(4)))
+        assert c("GET", "done") == b"1"
+
+
 def test_killed_in_the_middle_of_a_pipeline(server, c):
     with server.client() as d:
         me = d("CLIENT", "ID")

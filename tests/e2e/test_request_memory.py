@@ -128,6 +128,64 @@ def test_the_copies_that_a_query_keeps_do_not_count_for_maxmemory(server, c):
         assert_writes_are_unaffected(c)
 
 
+# ---- Finished replies and maxmemory
+
+LARGE_REPLIES = {
+    "at once": [["MGET", *["short"] * 2000]],
+    "sliced": [["LRANGE", "list", 0, -1]],
+    "transaction": [["MULTI"], *[["GET", "short"]] * 2000, ["EXEC"]],
+    "one string": [["HGET", "hash", "field"]],  # the allocator rounds it up to 20 MB
+}
+
+
+def send_without_reading(c, reader, requests):
+    def has_reply():
+        return int(re.search(rb"omem=(\d+)", c("CLIENT", "LIST", "ID", reader_id))[1]) > 2 * MB
+    reader_id = reader("CLIENT", "ID")
+    for words in requests:
+        reader.send(*words)
+    wait_for(lambda: has_reply() and stat(c, "blocked_clients") == 0, 60)
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+@pytest.mark.parametrize("kind", LARGE_REPLIES)
+def test_one_large_reply_does_not_count_for_maxmemory(server, c, kind, policy):
+    c("SET", "short", "x" * 10_000)
+    if kind == "sliced":
+        c.pipeline([["RPUSH", "list", "x" * 10_000]] * 2000)
+    if kind == "one string":
+        c("HSET", "hash", "field", "x" * 17 * MB)
+    limit_memory(c, MB, policy)
+    for reads in (True, False):
+        with server.client() as reader:
+            send_without_reading(c, reader, LARGE_REPLIES[kind])
+            assert_writes_are_unaffected(c)
+            assert stat(c, "mem_not_counted_for_evict") > 2 * MB
+            if reads:
+                reader.raw(len(LARGE_REPLIES[kind]))
+                wait_for(lambda: stat(c, "mem_not_counted_for_evict") == 0, 30)
+        wait_for(lambda: stat(c, "connected_clients") == 1, 30)
+        assert_writes_are_unaffected(c)
+
+
+@pytest.mark.parametrize("clients", [[LARGE_REPLIES["at once"]] * 2, [[["GET", "short"]] * 2000]], ids=["second reply", "pipeline"])
+def test_further_output_counts_for_maxmemory(server, c, clients):
+    c("SET", "short", "x" * 10_000)
+    limit_memory(c, MB, "noeviction")
+    with contextlib.ExitStack() as stack:
+        for requests in clients:
+            send_without_reading(c, stack.enter_context(server.client()), requests)
+        wait_for(lambda: c("SET", "other", "value").startswith("OOM"), 30)
+
+
+def test_a_value_that_a_reply_refers_to_counts_for_maxmemory(server, c):
+    c("SET", "long", "x" * 20 * MB)
+    limit_memory(c, -MB, "noeviction")
+    with server.client() as reader:
+        send_without_reading(c, reader, [["GET", "long"]])
+        assert c("SET", "other", "value").code == "OOM"
+
+
 # ---- The output limit
 
 def test_the_output_limit_stops_a_query(server, c):

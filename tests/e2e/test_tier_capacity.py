@@ -161,7 +161,7 @@ def test_a_value_larger_than_maxmemory(start):
         wait_for(lambda: allocated_bytes(server) < 5 * MB)
 
 
-@pytest.mark.parametrize("read", ["HLEN", "HKEYS", "JSON.ARRLEN"])
+@pytest.mark.parametrize("read", ["HLEN", "HKEYS", "HVALS", "JSON.ARRLEN"])
 def test_reading_a_collection_larger_than_maxmemory_evicts_nothing(start, read):
     server = start({**ROOMY, **LRU})
     with server.client() as c, server.client() as reader:
