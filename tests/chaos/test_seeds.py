@@ -52,6 +52,11 @@ def test_upgrade(passes, older_server):
     passes("--seeds", "1-15", "--upgrade-from", os.environ.get("KEEL_RELEASED_SERVER") or older_server("5ec477f"))
 
 
+def test_upgrade_from_the_previous_release(passes, older_server):
+    """Each topology three times, once with the default timing settings."""
+    passes("--seeds", "16-30", "--upgrade-from", older_server("f4801fab"))
+
+
 def test_upgrade_of_voters_with_acl_users(passes, older_server):
     """Each topology with voters three times. The replication user keeps the permissions that f4801fab documents."""
     passes("--seeds", "1,2,4,6,7,9,11,12,14", "--set=acl=yes", "--upgrade-from", older_server("f4801fab"))
