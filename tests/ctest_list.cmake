@@ -500,6 +500,11 @@ if(TARGET keel-server AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANIT
   if(long)
     add_entry(package.debian ${CMAKE_CURRENT_SOURCE_DIR}/packaging/debian)
     set_tests_properties(package.debian PROPERTIES LABELS package TIMEOUT 1800 SKIP_RETURN_CODE 77)
+    add_entry(platform.debian_12 ${CMAKE_CURRENT_SOURCE_DIR}/packaging/new_machine bookworm)
+    add_entry(platform.debian_13 ${CMAKE_CURRENT_SOURCE_DIR}/packaging/new_machine trixie)
+    add_entry(platform.aarch64 ${CMAKE_CURRENT_SOURCE_DIR}/packaging/aarch64 $<TARGET_FILE:keel-server>)
+    set_tests_properties(platform.debian_12 platform.debian_13 platform.aarch64
+                         PROPERTIES LABELS package TIMEOUT 7200 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
   endif()
 endif()
 
