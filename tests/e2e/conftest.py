@@ -8,7 +8,9 @@ import resource
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-sys.dont_write_bytecode = True
+# Hundreds of pytest processes import the same modules. Their bytecode is cached outside the source tree.
+sys.pycache_prefix = os.path.normpath(os.path.join(sys.path[0], "../../build/pycache"))
+sys.dont_write_bytecode = False
 
 import pytest  # noqa: E402
 

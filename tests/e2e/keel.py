@@ -61,7 +61,8 @@ def _version_line(program=BINARY):
     return out.stdout + out.stderr
 
 
-IS_PEER = "Redis server" in _version_line()
+_VERSION = _version_line()
+IS_PEER = "Redis server" in _VERSION
 PEER = os.environ.get("KEEL_PEER_SERVER") or shutil.which("redis-server") or ""
 # Debian 12 has Redis 7.0, and Debian 13 has 8.0. The newer one has field TTLs and RDB version 12, and DEBUG DIGEST
 # hashes scores in their shortest form, where keel and 7.0 use 17 digits.
@@ -69,7 +70,7 @@ PEER_IS_7_0 = os.path.exists(PEER) and " v=7.0." in _version_line(PEER)
 
 
 def _has_symbol(name):
-    if not BINARY:
+    if not BINARY or "malloc=jemalloc" in _VERSION:  # which no sanitized build has
         return False
     with open(BINARY, "rb") as f:
         return name in f.read()
