@@ -1,5 +1,5 @@
 # What all entries of ctest_list.cmake have in common: the measurement of their CPU time, the scheduling that is derived from it
-# (costs.txt), and their labels for `tools/test --area` (areas.txt) and `--part` (long_parts.txt).
+# (costs.txt), and their labels for `tools/test` (first_stage.txt), `--area` (areas.txt) and `--part` (long_parts.txt).
 
 # add_entry(NAME COMMAND... [WORKING_DIRECTORY DIRECTORY])
 function(add_entry name)
@@ -28,6 +28,7 @@ endmacro()
 
 read_rows(area_rows areas.txt)
 read_rows(part_rows long_parts.txt)
+read_rows(first_stage_rows first_stage.txt)
 read_rows(cost_rows costs.txt)
 
 # The arguments with which Catch2 runs the unit tests of an area. It selects files by their names, without the directory.
@@ -77,6 +78,15 @@ function(label_parts entries)
   endif()
 endfunction()
 
+function(label_first_stage entries)
+  foreach(row IN LISTS first_stage_rows)
+    split_row("stage-1 | | ${row}")
+    set(members ${entries})
+    list(FILTER members INCLUDE REGEX "${patterns}")
+    set_property(TEST ${members} APPEND PROPERTY LABELS ${name})
+  endforeach()
+endfunction()
+
 # Long entries start first. An entry takes a job slot for each quarter of a core that it used, up to `core_slots`, and at
 # least those that it states. A variant that was not measured counts as its plain form.
 function(schedule entries)
@@ -110,6 +120,7 @@ endfunction()
 function(finish_entries)
   get_property(entries DIRECTORY PROPERTY TESTS)
   label_areas("${entries}")
+  label_first_stage("${entries}")
   schedule("${entries}")
   if(long)
     label_parts("${entries}")

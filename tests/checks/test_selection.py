@@ -47,6 +47,11 @@ def test_each_entry_is_in_an_area(labels):
     assert [entry for entry, own in labels.items() if not names(own, "area-")] == [], "add these to tests/areas.txt"
 
 
+def test_the_first_stage_covers_each_area_beyond_its_unit_tests(labels):
+    covered = {area for entry, own in labels.items() if "stage-1" in own and entry != "unit" for area in names(own, "area-")}
+    assert covered == {area for area, _, _ in read_rows("areas.txt")}
+
+
 def test_each_file_of_unit_tests_is_in_an_area():
     patterns = [pattern for _, files, _ in read_rows("areas.txt") for pattern in files]
     files = [str(path.relative_to(TESTS)) for path in TESTS.rglob("*_test.cpp")]
@@ -56,5 +61,6 @@ def test_each_file_of_unit_tests_is_in_an_area():
 
 def test_each_pattern_and_each_recorded_cost_names_an_entry(labels):
     patterns = [pattern for table in ("areas.txt", "long_parts.txt") for _, _, own in read_rows(table) for pattern in own]
+    patterns += re.sub("#.*", "", (TESTS / "first_stage.txt").read_text()).split()
     patterns += re.findall(r"^[a-z]\S*", (TESTS / "costs.txt").read_text(), re.M)
     assert [pattern for pattern in patterns if not fnmatch.filter([*labels, "fuzz"], pattern)] == []
