@@ -50,7 +50,7 @@ target_compile_options(keel_options INTERFACE -Wall -Wextra -Wpedantic -Wconvers
 target_compile_options(keel_options INTERFACE -ffile-prefix-map=${PROJECT_SOURCE_DIR}/=)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT KEEL_SANITIZE)
   target_compile_options(keel_options INTERFACE -g)
-else()
+elseif(KEEL_SANITIZE OR NOT CMAKE_BUILD_TYPE STREQUAL "Release")
   # Functions and lines, for reports and profiles: a quarter of the time to build less than with all of it.
   target_compile_options(keel_options INTERFACE -g1)
 endif()
