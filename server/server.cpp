@@ -521,7 +521,7 @@ void Server::apply_namespace_settings() {
 Status Server::rename_commands() {
     for (const auto& [from, to] : facts.renames) {
         // Redis has no such command, so an existing configuration may use the name.
-        if (const Command* const own = registry.find(to); own != nullptr && own->spec().since == "0.1.0" && !equal_nocase(from, to)) {
+        if (const Command* const own = registry.find(to); own != nullptr && own->spec().since.starts_with("0.") && !equal_nocase(from, to)) {
             log_warning("rename-command hides keel's command '{}'. To use both, rename that one first", own->name());
             registry.rename(to, "");
         }

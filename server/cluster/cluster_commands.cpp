@@ -387,7 +387,7 @@ std::span<const CommandSpec> ClusterCommands::rows() {
          .arity = at_least(3),
          .flags = Flag::noscript | Flag::no_multi | Flag::stale | Flag::skip_monitor,
          .group = Group::cluster,
-         .since = "0.1.0",
+         .since = "0.2.0",
          .complexity = "That of the command on each shard, plus O(N) where N is the size of their replies",
          .summary = "Runs a command on all shards or all nodes, and returns one merged reply.",
          .syntax = "command [argument [argument ...]]"},

@@ -380,7 +380,7 @@ std::span<const CommandSpec> ClientCommands::rows() {
          .flags = Flag::noscript | Flag::loading | Flag::stale,
          .categories = Category::connection,
          .group = Group::connection,
-         .since = "0.1.0",
+         .since = "0.2.0",
          .complexity = "O(1)",
          .summary = "Makes the next request, or the enclosing transaction, part of a W3C trace.",
          .syntax = "value"},

@@ -225,7 +225,7 @@ std::span<const CommandSpec> LatencyCommands::rows() {
          .arity = at_least(2),
          .flags = kFlags,
          .group = Group::server,
-         .since = "0.1.0",
+         .since = "0.2.0",
          .complexity = "O(N) where N is the number of requests returned.",
          .summary = "Returns the slowest recent requests, with the time that each spent executing and waiting.",
          .syntax = "[count:integer]",

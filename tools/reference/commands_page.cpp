@@ -24,7 +24,7 @@ All commands that keel implements, by group. `COMMAND DOCS` returns the same inf
 
 - **Arity** is the number of arguments, including the command name. A negative number means "at least".
 - **Flags** are those of `COMMAND INFO`.
-- **Since** is the version of Redis or Valkey that introduced the command.
+- **Since** is the version of Redis or Valkey that introduced the command. Versions below 1.0 are keel's.
 
 See also [Differences from Redis](differences.md) and [Error codes](errors.md).
 
