@@ -80,7 +80,7 @@ inline constexpr Metric kMemory[] = {
     gauge("mem_replica_full_sync_buffer", "keel_mem_replica_full_sync_buffer_bytes"),
     describe("The sum of the AOF buffer, the backlog, the full resync buffer, the buffer of a forkless snapshot, "
              "the buffers of the tier, deleted data that a snapshot or a sliced command still reads, "
-             "the site journal while all sites keep up, "
+             "the buffers of site links, the site journal while all sites keep up, "
              "and the scratch space and unfinished replies of sliced commands"),
     gauge("mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes"),
     describe("Buffers of the cluster bus"),
