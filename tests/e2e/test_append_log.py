@@ -225,6 +225,11 @@ def test_renamed_commands_come_back_under_any_name(start):
     assert digest(other) == before
 
 
+def test_a_command_may_be_renamed_to_one_that_keel_added_later(start):
+    with log_of(start, {"rename-command": "ECHO namespace"}).client() as c:
+        assert c("NAMESPACE", "list") == b"list"
+
+
 def test_effects_that_depend_on_chance_or_time(start):
     server = log_of(start)
     with server.client() as c:
