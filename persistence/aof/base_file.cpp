@@ -80,13 +80,14 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
 Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, const Manifest& manifest) {
     const std::optional<LogFile>& base = manifest.base();
     if (!base || !manifest.sealed()) return {};
-    // Without the RDB preamble, the first base of Redis is normally empty.
-    if (!base->name.ends_with(".base.rdb") && base->seq == 1) return {};
+    // Without the RDB preamble, Redis writes an empty base for an empty dataset. That is normal for its first one. A later
+    // one stays in keel's manifest if keel's first rewrite has added an incremental file, but has not finished.
+    const std::vector<LogFile>& later = manifest.incremental();
+    if (!base->name.ends_with(".base.rdb") && (base->seq == 1 || later.size() > 1)) return {};
     const std::string directory = folder_of(manifest_path);
     const std::string path = join_path(directory, base->name);
     if (files.underlying().size(path).value_or(1) != 0) return {};
     // keel also adds its checksum when it updates the manifest of another server.
-    const std::vector<LogFile>& later = manifest.incremental();
     if (!later.empty() && is_begun_by_other_server(files, join_path(directory, later.front().name))) return {};
     return Error{fmt::format(
         "The AOF base file {} is empty, so the data from before the last rewrite is missing. Restore the file. On a "

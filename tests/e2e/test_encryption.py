@@ -193,7 +193,7 @@ def test_a_base_that_has_lost_its_contents_stops_startup(saved, keys, ring, suff
     assert base + " is empty" in refusal(server, keys(*ring))
 
 
-@pytest.mark.parametrize("number, commands", [(1, b""), (2, encode("SET", "old", 1))], ids=["new", "rewritten"])
+@pytest.mark.parametrize("number, commands", [(1, b""), (2, encode("SET", "old", 1)), (2, b"")], ids=["new", "rewritten", "unused"])
 def test_the_empty_base_of_redis_loads_after_keel_has_updated_the_manifest(start, tmp_path, number, commands):
     directory, stem = tmp_path / FOLDER, f"appendonly.aof.{number}"
     directory.mkdir()
@@ -205,7 +205,7 @@ def test_the_empty_base_of_redis_loads_after_keel_has_updated_the_manifest(start
     assert call(server, "SET", "new", 1) == "OK"
     call(server, "BGREWRITEAOF")
     wait_for(lambda: "#KEEL-MANIFEST" in manifest.read_text())
-    assert call(restart_with(server, ""), "DBSIZE") == number and f"{stem}.base.aof" in manifest.read_text()
+    assert call(restart_with(server, ""), "DBSIZE") == 1 + bool(commands) and f"{stem}.base.aof" in manifest.read_text()
 
 
 @pytest.mark.parametrize("restarts", [False, True])
