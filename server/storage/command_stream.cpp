@@ -29,6 +29,10 @@ std::uint64_t gone(const Effects& effects) {
     return count;
 }
 
+bool changes_search_definitions(const Rewrite& what) {
+    return what.words.front() == "FT.DROPINDEX" || what.words.front() == "FT._MERGE";
+}
+
 }  // namespace
 
 void CommandStream::look_for_readers() {
@@ -136,7 +140,15 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
     // Keys that went by themselves, outside of any command, each stand for themselves.
     for (const Rewrite& what : effects.ahead()) tell(what, Propagation::all);
     if (effects.suppressed()) return;
-    for (const Rewrite& what : effects.rewrites()) tell(what, propagation_);
+    const std::span<const Rewrite> rewrites = effects.rewrites();
+    for (std::size_t i = 0; i < rewrites.size(); ++i) {
+        // A replica without search discards a whole transaction that has a search command, so it would keep the keys that
+        // DD or a flush has deleted. They get a unit of their own, except within EXEC or a script.
+        if (i != 0 && depth_ <= 1 &&
+            changes_search_definitions(rewrites[i - 1]) != changes_search_definitions(rewrites[i]))
+            stream_.split();
+        tell(rewrites[i], propagation_);
+    }
     said_ = said_ || !effects.rewrites().empty();
     if (!effects.rewrites().empty() || call == nullptr || effects.dirty() == gone(effects)) return;
     said_ = true;

@@ -221,6 +221,15 @@ def test_a_backup_restores_the_indexes_that_a_flush_has_dropped(nodes, start, ar
 
 
 @plain_only
+def test_a_flush_reaches_a_replica_without_search(start):
+    node, replica = clusters.cluster(start, 1, 1, kinds=("keel", "valkey"))
+    group.linked(replica)
+    change(node, CREATE, "SET old 1", "FLUSHALL", "SET new 1")
+    wait_for(lambda: call(replica, "KEYS new"), 30)
+    assert call(replica, "DBSIZE") == 1
+
+
+@plain_only
 def test_a_node_joins_with_the_file_of_a_standalone_server(start):
     server = start()
     change(server, CREATE, "FT.CREATE own SCHEMA g TAG", "FT.ALIASADD a own", "SAVE")

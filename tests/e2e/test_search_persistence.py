@@ -9,6 +9,7 @@ import struct
 
 import pytest
 
+import aof
 import metrics_port
 import peers
 from group import digest, linked, primary, replica_of, replication, syncs, together
@@ -225,6 +226,31 @@ def test_servers_without_search_load_the_keys(start, peer):
     shutil.copytree(server.file("appendonlydir"), reader.file("appendonlydir"))
     reader.restart(appendonly="yes")
     assert call(reader, "DBSIZE") == SIZE
+
+
+@plain_only
+@pytest.mark.parametrize("option, drop", [("", "FT.DROPINDEX i DD"), ("TEMPORARY 1", "PING")], ids=["dd", "temporary"])
+def test_a_replica_without_search_deletes_the_documents(start, option, drop):
+    server = primary(start, {"namespace": "docs doc: feed changes"})
+    replica = replica_of(start, server, binary=peers.binary("valkey-9.1"))
+    linked(replica)
+    with server.client() as c:
+        run(c, *documents(3), f"FT.CREATE i {option} SCHEMA n NUMERIC", drop)
+        wait_for(lambda: names(c) == [], 30)
+        run(c, "SET end 1")
+    wait_for(lambda: call(replica, "EXISTS", "end"), 30)
+    assert (call(replica, "KEYS", "doc:*"), call(replica, "XLEN", "changes")) == ([], 6)
+
+
+@plain_only
+def test_dd_does_not_split_a_transaction_or_script(start):
+    server = start({"appendonly": "yes", "appendfsync": "always"})
+    with server.client() as c:
+        run(c, CREATE, *documents(1), "MULTI", "FT.DROPINDEX i DD", "EXEC")
+        run(c, CREATE, *documents(1), ["EVAL", "return redis.call('FT.DROPINDEX', 'i', 'DD')", 0])
+    lines = pathlib.Path(aof.incremental(server)).read_bytes().split()
+    unit = [b"MULTI", b"FT.DROPINDEX", b"UNLINK", b"EXEC"]
+    assert [line for line in lines if line in unit] == unit * 2
 
 
 @both_snapshot_methods
