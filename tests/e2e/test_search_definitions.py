@@ -149,6 +149,17 @@ def test_flushes_drop_the_indexes_but_not_a_later_one(nodes):
     assert metric(nodes[1], "number_of_indexes") == 1
 
 
+def test_dd_keeps_skipped_keys_and_is_refused_once_a_shard_has_scanned(nodes):
+    create, new = "FT.CREATE i SKIPINITIALSCAN SCHEMA t TEXT", clusters.key_in(clusters.ranges(2)[0], "new")
+    add_documents(nodes)
+    change(nodes[0], create)
+    assert run(nodes[0], "HSET", new, "t", "bus") == 1
+    change(nodes[0], "FT.DROPINDEX i DD", create)
+    assert key_count(nodes[:2]) == 2 and run(nodes[0], "HSET", new, "t", "bus") == 1
+    change(nodes[1], "DEBUG RELOAD")
+    assert "SKIPINITIALSCAN" in call(nodes[0], "FT.DROPINDEX i DD") and key_count(nodes[:2]) == 3
+
+
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_files_keep_versions_and_tombstones(nodes, preamble):
     node = nodes[1]

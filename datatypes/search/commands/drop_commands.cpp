@@ -24,9 +24,7 @@ Status check_drop(const Context& cx, bool deletes) {
     const std::shared_ptr<Index> index = catalog.find(cx.db(), name);
     if (index == nullptr || !deletes) return {};
     KEEL_TRY(require_access(cx, index->definition(), Use::rm | Use::erase));
-    // A key that moves to another shard is indexed there.
-    const bool may_have_older_keys = index->has_started_scan() || cx.shards != nullptr;
-    if (index->definition().skipped_initial_scan && may_have_older_keys && !cx.args.logged())
+    if (index->definition().skipped_initial_scan && index->has_started_scan() && !cx.args.logged())
         return kMayHaveSkippedKeys;
     return check_deletable(cx.keyspace, *index, cx.settings);
 }
