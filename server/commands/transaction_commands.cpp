@@ -22,11 +22,30 @@ bool is_promotion(const Call& call) {
            (name == "failover" && equal_nocase(call.words.back(), "takeover"));
 }
 
-// A promotion applies the writes that the primary has sent. They must precede the transaction, and count for WATCH.
-[[gnu::noinline]] void drain_before_promotion(Server& server, Transaction& transaction) {
+// Whether it may save or reload the data at once. BGSAVE and BGREWRITEAOF wait for the end of the transaction.
+bool saves_or_reloads(const Call& call) {
+    const Bytes name = call.command->spec().name;
+    const Command* const parent = call.command->parent();
+    if (parent == nullptr)
+        return name == "debug" && (equal_nocase(call.words[1], "reload") || equal_nocase(call.words[1], "loadaof"));
+    if (parent->spec().name != "config" || name != "set") return false;
+    for (std::size_t i = 2; i + 1 < call.words.size(); i += 2) {
+        if (equal_nocase(call.words[i], "appendonly") && equal_nocase(call.words[i + 1], "yes")) return true;
+    }
+    return false;
+}
+
+// A promotion applies all writes that the primary has sent, and a save or reload those in a voter's queue. They must
+// precede the transaction, and count for WATCH.
+[[gnu::noinline]] void apply_pending_writes(Server& server, Transaction& transaction) {
     if (!server.replicator.follows() || transaction.aborted || transaction.broken) return;
     bool promotes = false;
-    transaction.queue.each([&promotes](const Call& call) { promotes = promotes || is_promotion(call); });
+    bool needs_queue = false;
+    transaction.queue.each([&](const Call& call) {
+        promotes = promotes || is_promotion(call);
+        needs_queue = needs_queue || saves_or_reloads(call);
+    });
+    if (needs_queue) server.replicator.apply_queued();
     if (!promotes) return;
     server.stream.hand_over();  // this replica's own writes precede them in the AOF
     server.replicator.primary_connection().drain();
@@ -68,7 +87,7 @@ Status TransactionCommands::exec(Context& cx) {
     if (!session.in_transaction()) return errors::kExecWithoutMulti;
     const bool expired = server_.watches.has_expired(session);
     if (has(session.transaction->flags, Flag::admin)) [[unlikely]]
-        drain_before_promotion(server_, *session.transaction);
+        apply_pending_writes(server_, *session.transaction);
     std::unique_ptr<Transaction> transaction = server_.end_transaction(session);
     if (transaction->aborted) return errors::kExecAbort;
     if (transaction->broken || expired) {

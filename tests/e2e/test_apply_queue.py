@@ -212,6 +212,21 @@ def test_pending_writes_precede_a_transaction_with_a_promotion(start, kind, watc
     assert replies[-2] == (None if watched == "n" else [2001, "OK", 2001])
 
 
+@pytest.mark.parametrize("command", ["DEBUG RELOAD", "DEBUG LOADAOF", "CONFIG SET hz 10 appendonly yes"])
+def test_queued_writes_precede_a_transaction_that_saves_or_reloads(start, command):
+    primary, replica, _ = voter_group(start, AOF if "LOADAOF" in command else None)
+    assert call(primary, "INCR", "n") == 1
+    together(primary, replica)
+    with replica.client() as c:
+        assert c("CLIENT", "PAUSE", 600_000, "WRITE") == "OK"
+        assert call(primary, "INCR", "n") == 2
+        written = int(replication(primary)["master_repl_offset"])
+        wait_for(lambda: int(replication(replica)["slave_read_repl_offset"]) >= written)
+        assert c.pipeline([["MULTI"], ["CONFIG", "SET", "hz", 10], ["GET", "n"], ["EXEC"]])[-1] == ["OK", b"1"]
+        replies = c.pipeline([["MULTI"], ["GET", "n"], command.split(), ["GET", "n"], ["EXEC"], ["CLIENT", "UNPAUSE"]])
+    assert replies[-2] == [b"2", "OK", b"2"]
+
+
 def test_a_takeover_in_a_function_does_not_apply_pending_writes(start):
     primary, replica = cluster(start, 1, 1)
     library = """#!lua name=library
