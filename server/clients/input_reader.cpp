@@ -3,8 +3,12 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
+#include "conf/settings/memory.h"
 #include "conf/settings/tls.h"
+#include "datatypes/encodings/small_heap.h"
+#include "datatypes/encodings/used_memory.h"
 #include "protocol/base/log.h"
 #include "server/clients/client_limits.h"
 #include "server/clients/io_offload.h"
@@ -17,6 +21,24 @@
 #include "server/session/sessions.h"
 
 namespace keel {
+
+namespace {
+
+constexpr std::size_t kLargeInputBytes = std::size_t{1} << 20;
+
+// A full buffer doubles. Where its spare capacity would then evict keys, this makes it grow by a smaller step first.
+[[gnu::noinline]] void grow_near_maxmemory(PendingInput& input, std::uint64_t maxmemory) {
+    // The next read, and earlier requests that are still at the front of the buffer.
+    const std::size_t needed = input.size() + 3 * TurnBudget::kReadBytes;
+    if (maxmemory == 0 || needed <= input.capacity() || used_memory() + 2 * input.capacity() <= maxmemory) return;
+    const std::size_t capacity = SmallHeap::usable(needed + needed / 8) - 1;  // a string also allocates its terminator
+    PendingInput larger;
+    std::ranges::copy(input.bytes(), larger.room(capacity));
+    larger.filled(input.size());
+    input = std::move(larger);
+}
+
+}  // namespace
 
 // ---- Events ----
 
@@ -184,6 +206,8 @@ void InputReader::read_pending(Connection& connection) {
 }
 
 bool InputReader::receive_pending(Connection& connection) {
+    if (connection.input.size() >= kLargeInputBytes) [[unlikely]]
+        grow_near_maxmemory(connection.input, deps_.settings.memory.max_bytes);
     std::size_t got = 0;
     const bool received = receive(connection, connection.input.room(kReadBytes), kReadBytes, got);
     connection.input.filled(got);

@@ -279,3 +279,13 @@ def test_json_mget_compiles_a_pattern_once(start):
     with start().client() as c:
         c.pipeline(["JSON.SET", key, "$", '["other"]'] for key in keys)
         assert c("JSON.MGET", *keys, '$[?match(@, "%s")]' % pattern) == [b"[]"] * len(keys)
+
+
+def test_the_buffer_of_a_long_request_does_not_double_near_maxmemory(c):
+    elements = [b"%010000d" % i for i in range(430)]  # just over 4 MiB
+    assert c("SET", "key", 1) == "OK"
+    limit_memory(c, 7 * MB)
+    assert c("RPUSH", "list", *elements) == len(elements)
+    assert stat(c, "evicted_keys") == 0
+    assert c("CONFIG", "SET", "maxmemory", 0) == "OK"
+    assert c("LRANGE", "list", 0, -1) == elements
