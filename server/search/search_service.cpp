@@ -11,6 +11,7 @@
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
+#include "server/audit/audit_log.h"
 #include "server/core/executor.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
@@ -24,6 +25,7 @@
 #include "server/session/session.h"
 #include "server/storage/append_log.h"
 #include "server/storage/migrations.h"
+#include "server/storage/snapshots.h"
 
 namespace keel {
 
@@ -142,7 +144,8 @@ void SearchService::drop_if_idle(search::Index& index) {
                     user_data(keel::quoted(definition.name)), cause);
         index.last_used_ms = deps_.keyspace.now();
     };
-    if (!may_write()) return keep("writes are refused or paused, so clients may be unable to use it");
+    if (!may_write() || deps_.snapshots.refuses_writes() || deps_.audit.refuses_writes())
+        return keep("writes are refused or paused, so clients may be unable to use it");
     if (!may_delete()) return;
     const Result<std::vector<std::string>> documents = search::check_deletable(deps_.keyspace, index, deps_.settings)
                                                            ? search::list_documents(deps_.keyspace, index)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A TEMPORARY index deletes its documents, but only when that was asked for and permitted."""
 import concurrent.futures
+import os
 import time
 
 from backups import SERVER_CONFIG, address
@@ -54,6 +55,20 @@ def test_an_idle_period_that_ends_while_writes_are_refused_starts_again(start):
         run(c, "CONFIG SET min-replicas-to-write 0")
         wait_for(lambda: c("DBSIZE") == 0, 30)
         assert time.monotonic() - started > 1.9
+
+
+def test_it_keeps_its_documents_while_a_failed_save_refuses_writes(start):
+    server = start({"save": "3600 1000000", "stop-writes-on-bgsave-error": "no"})
+    os.mkdir(server.file("dump.rdb"))
+    with server.client() as c:
+        run(c, "BGSAVE")
+        wait_for(lambda: server.info("persistence")["rdb_last_bgsave_status"] == "err")
+        run(c, "MULTI", temporary("i", 1), *documents(3), "CONFIG SET stop-writes-on-bgsave-error yes", "EXEC")
+        assert code(c("HSET", "doc:0", "n", 5)) == "MISCONF"
+        server.wait_log("temporary index")
+        size = c("DBSIZE")
+        run(c, ["CONFIG", "SET", "save", ""])
+        assert size == 3
 
 
 def test_a_slow_restore_copies_all_documents_but_not_the_index(start, archive):
