@@ -25,6 +25,7 @@
 #include "server/process/process.h"
 #include "server/replication/confirmations.h"
 #include "server/replication/dependencies.h"
+#include "server/replication/older_voters.h"
 #include "server/replication/replicator_parts.h"
 #include "server/script/scripting.h"
 #include "server/session/pause.h"
@@ -220,7 +221,7 @@ void Replicator::look_at_settings() {
     check_activity();
     const Replication& settings = parts_->deps.settings.replication;
     restricts_ = role_.is_replica || settings.min_replicas_to_write > 0 || settings.min_sentinels_to_write > 0 ||
-                 parts_->node.voters().lacks_majority();
+                 parts_->node.voters().lacks_majority() || may_have_older_voter(*this);
 }
 
 namespace {
@@ -354,6 +355,7 @@ void Replicator::sync(Session& session, const std::string& id, std::uint64_t off
         return;
     }
     session.client_class = ClientClass::replica;
+    if (may_have_older_voter(*this)) look_at_settings();
 }
 
 void Replicator::forget(const Session& session) {

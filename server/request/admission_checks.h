@@ -33,6 +33,7 @@
 #include "server/memory/reclaimer.h"
 #include "server/namespaces/namespace_levels.h"
 #include "server/namespaces/namespace_limits.h"
+#include "server/replication/older_voters.h"
 #include "server/request/admission_request.h"
 #include "server/session/pause.h"
 #include "server/tier/tier.h"
@@ -475,7 +476,7 @@ struct LoadingData {
     }
 };
 
-// A read-only replica, and a primary with too few replicas, Sentinels or voters.
+// A read-only replica, and a primary with too few replicas, Sentinels or voters, or with a voter of an older release.
 struct ReplicationRole {
     static constexpr Origin kOrigins = Origin::client | Origin::script | Origin::resumed;
     static bool is_active(const auto& server, const Session& /*session*/) { return server.replicator.restricts(); }
@@ -499,6 +500,11 @@ struct ReplicationRole {
                 if (kOrigin == Origin::client) session.parked = Parked::paused;
                 return Verdict::wait;
             }
+        }
+        // Also in a script that has written: finishing it could cost the majority. SITE CREATE is only `admin`.
+        if (has(flags, Flag::write | Flag::admin) && (kOrigin != Origin::script || !request.script->is_replayed)) {
+            if (Status supported = check_older_voters(server.replicator, request.footprint); !supported)
+                return request.verdict_of(std::move(supported));
         }
         if (!has(flags, Flag::write) || must_finish_script<kOrigin>(request)) return Verdict::pass;
         // A restarted primary that has yet to learn its role says LOADING, so that the client retries here.

@@ -96,6 +96,8 @@ struct FakeServer {
 
 Status check_reservation(FakeServer& /*server*/, Session& /*session*/, const Call& /*call*/) { return {}; }
 
+Status check_older_voters(const FakeParts& /*replicator*/, Footprint& /*footprint*/) { return {}; }
+
 Error redirect_to_primary(FakeServer& /*server*/, Session& /*session*/, const Call& /*call*/,
                           const ErrorText& otherwise) {
     return otherwise;

@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""A primary refuses the writes that a voter of version 0.1.0 cannot apply. A proxy produces that version's handshake."""
+import contextlib
+
+import pytest
+
+from group import linked, primary, replica_of
+from keel import keel_only, wait_for
+from levels import PATIENT, call, code, wait_until_ready
+from proxy import Proxy
+from resp import Error
+
+pytestmark = keel_only
+VOTERS = {**PATIENT, "consistency-voters": 3, "tls-port": 0}  # the proxy needs plaintext
+SERIES = ["TS.CREATE raw", "TS.CREATE daily"]
+RULE = "TS.CREATERULE raw daily AGGREGATION sum 1d"
+NEW_VALUES = ["ARSET array 1 a", "VADD vectors VALUES 1 1 a", "FT.SUGADD words a 1", RULE + " timezone Europe/Berlin"]
+NEW_WRITES = [*NEW_VALUES, "FT.CREATE index SCHEMA t TEXT", "FT.DICTADD dictionary a"]
+
+
+class OlderHandshake(Proxy):
+    is_upgraded = False
+
+    def rewrite(self, data):
+        return data if self.is_upgraded else data.replace(b"keel-search", b"keel-absent")
+
+
+def is_refused(reply):
+    return isinstance(reply, Error) and "Upgrade all voters first" in str(reply)
+
+
+def run_all(c, requests):
+    replies = c.pipeline([one.split() for one in requests])
+    assert not any(isinstance(reply, Error) for reply in replies), replies
+
+
+def test_new_writes_need_all_voters_upgraded(start):
+    first = primary(start, VOTERS)
+    with start().client() as c:
+        run_all(c, SERIES + NEW_VALUES)
+        payloads = [c("DUMP", one.split()[1]) for one in NEW_VALUES]
+    with contextlib.closing(OlderHandshake(first.port)) as proxy, first.client() as c, first.client() as early:
+        assert early.pipeline([["MULTI"], ["SET", "partial", 1], NEW_WRITES[0].split()]) == ["OK", "QUEUED", "QUEUED"]
+        older = replica_of(start, proxy, VOTERS)
+        wait_until_ready([first, older, replica_of(start, first, VOTERS)])
+        run_all(c, SERIES)
+
+        writes = [one.split() for one in [*NEW_WRITES, RULE + " 0 TIMEZONE Europe/Berlin"]]
+        writes += [[name, "restored", 0, payload] for name in ("RESTORE", "RESTORE-ASKING") for payload in payloads]
+        for write in writes:
+            assert is_refused(c.pipeline([["SET", "key", 1], write])[1]), write
+            assert is_refused(c("CONSISTENCY", "QUORUM", *write)), write
+            assert is_refused(c("EVAL", "redis.call('INCR', 'key') return redis.call(unpack(ARGV))", 0, *write)), write
+            assert [code(reply) for reply in c.pipeline([["MULTI"], write, ["EXEC"]])] == ["OK", "ERR", "EXECABORT"]
+        assert is_refused(early("EXEC"))
+        assert is_refused(c("SITE", "CREATE", "shared:")) and is_refused(c("SITE", "JOIN", "other"))
+        assert f":{older.port} " in str(c(*writes[0]))
+        assert sorted(c("KEYS", "*")) == [b"daily", b"key", b"raw"]
+
+        run_all(c, ["ARGET array 1", "VCARD vectors", "FT._LIST", "JSON.SET json $ 1", RULE + " TIMEZONE UTC"])
+        for key in ("key", "json", "raw"):
+            assert c("RESTORE", key, 0, c("DUMP", key), "REPLACE") == "OK"
+        for truncated in (b"", payloads[1][:1], payloads[1][:5]):
+            assert "payload" in str(c("RESTORE", "restored", 0, truncated))
+        assert c("CONSISTENCY", "QUORUM", "DEL", "raw", "daily") == 2
+
+        proxy.is_upgraded = True
+        assert call(older, "CLIENT", "KILL", "TYPE", "master") == 1
+        wait_for(lambda: c("ARSET", "probe", 1, "a") == 1, 30)
+        linked(older)
+        run_all(c, SERIES + NEW_WRITES)
+
+
+@pytest.mark.parametrize("voters", [0, 1], ids=["replica", "spare"])
+def test_an_older_replica_without_a_vote_restricts_nothing(start, voters):
+    first = primary(start, {**VOTERS, "consistency-voters": 1})
+    wait_until_ready([first])
+    with contextlib.closing(OlderHandshake(first.port)) as proxy, first.client() as c:
+        linked(replica_of(start, proxy, {**VOTERS, "consistency-voters": voters}))
+        run_all(c, SERIES + NEW_WRITES)
