@@ -39,6 +39,7 @@
 #include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 #include "server/tasks.h"
+#include "server/tier/namespace_cooling.h"
 #include "server/tier/tier.h"
 
 namespace keel {
@@ -514,8 +515,12 @@ void Server::apply_namespace_settings() {
     namespace_levels.update();
     apply_feed_settings(*this);
     clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
+    const auto make_cooling = [this](const Namespace& space) -> std::unique_ptr<LimitCooling> {
+        return std::make_unique<tier::NamespaceCooling>(tier, space, settings.tier, clock);
+    };
     if (keyspace.namespaces() != nullptr)
-        namespace_limits = std::make_unique<NamespaceLimits>(keyspace, evictor, reclaimer, settings, clock);
+        namespace_limits =
+            std::make_unique<NamespaceLimits>(keyspace, evictor, reclaimer, dispatcher, make_cooling, settings, clock);
 }
 
 Status Server::rename_commands() {

@@ -195,7 +195,6 @@ int serve(Config& config, ProcessFacts facts) {
     if (!loaded && !server.loop.stopped()) return fail_logged(loaded.error().text());
     if (loaded) {
         if (const Status valid = server.sites->site().end_startup(); !valid) return fail_logged(valid.error().text());
-        if (server.tier) server.tier->fit_namespaces();
         if (const Status begun = server.replicator.begin(); !begun) return fail_logged(begun.error().text());
         if (const Status begun = server.cluster ? server.cluster->begin() : Status{}; !begun)
             return fail_logged(begun.error().text());

@@ -19,6 +19,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/http/site_problems.h"
 #include "server/info/info.h"
+#include "server/namespaces/namespace_limits.h"
 #include "server/otlp/exporter.h"
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
@@ -153,6 +154,7 @@ void check_namespace_limits(const Server& server, Problems& out) {
         const NamespaceSettings& settings = space->settings();
         const std::uint64_t unevictable = space->bytes() - evictable_bytes_of(*space);
         if (space->is_pending(Namespace::kCandidates) || !is_near_limit(unevictable, settings.max_bytes)) continue;
+        if (server.namespace_limits->can_cool(*space)) continue;
         out.push_back(
             {"namespace_near_limit", unevictable > settings.max_bytes ? kCritical : kWarning,
              fmt::format("Namespace '{}' cannot evict {} of its maxmemory {}. At the limit, its writes fail with OOM.",

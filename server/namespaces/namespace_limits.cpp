@@ -45,17 +45,19 @@ std::vector<const Namespace*> full_destinations(const Database& db, const Footpr
 
 }  // namespace
 
-NamespaceLimits::NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer,
-                                 const SettingsView& settings, const Clock& clock)
+NamespaceLimits::NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer, Executor& executor,
+                                 MakeCooling make_cooling, const SettingsView& settings, const Clock& clock)
     : keyspace_(keyspace),
       namespaces_(*keyspace.namespaces()),
       server_evictor_(server_evictor),
       reclaimer_(reclaimer),
+      executor_(executor),
       settings_(settings),
       clock_(clock) {
     std::vector<Evictor*> evictors;
     for (const auto& space : namespaces_.named()) {
         Limit& limit = *(all_[space.get()] = std::make_unique<Limit>(*space, server_evictor, clock));
+        limit.cooling = make_cooling(*space);
         if (space->has_candidate_index()) evictors.push_back(&limit.evictor);
         if (space->settings().max_bytes != 0) limited_.push_back(&limit);
     }
@@ -68,6 +70,21 @@ NamespaceLimits::~NamespaceLimits() {
 }
 
 bool NamespaceLimits::is_enforced() const { return !limited_.empty() && !settings_.process.import_mode; }
+
+bool NamespaceLimits::can_cool(const Namespace& space) const {
+    return has_tier() && all_.at(&space)->cooling->relief() == Relief::coming;
+}
+
+Relief NamespaceLimits::relief_of(const Limit& limit) const {
+    if (!has_tier() || !limit.space.is_over_limit() || !reclaimer_.may_evict()) return Relief::none;
+    return limit.cooling->relief();
+}
+
+Room NamespaceLimits::make_room(Limit& limit, bool is_oversized) {
+    const Relief relief = relief_of(limit);
+    if (relief == Relief::none || is_oversized) return reclaimer_.make_room(limit.limit, is_oversized);
+    return relief == Relief::coming ? Room::coming : Room::none;
+}
 
 // ---- Admission
 
@@ -111,7 +128,7 @@ Result<Ran> NamespaceLimits::admit(Session& session, Footprint& footprint, bool 
     Result<Ran> admitted = Ran::done;
     Limit* awaited = nullptr;
     each_growth(footprint, [&](const Growth& growth) {
-        const Room room = reclaimer_.make_room(growth.limit.limit, growth.is_oversized);
+        const Room room = make_room(growth.limit, growth.is_oversized);
         if (room == Room::none && growth.is_certain) {
             admitted = refuse_in_namespace(growth.limit.space, growth.is_oversized);
             return false;
@@ -129,8 +146,7 @@ Result<Ran> NamespaceLimits::admit(Session& session, Footprint& footprint, bool 
 
 NamespaceLimits::Limit* NamespaceLimits::evict_for_scripts(const Session& session) {
     for (Limit* const limit : limited_) {
-        if (limit->script_writers.contains(session.id) && reclaimer_.make_room(limit->limit, false) == Room::coming)
-            return limit;
+        if (limit->script_writers.contains(session.id) && make_room(*limit, false) == Room::coming) return limit;
     }
     return nullptr;
 }
@@ -141,7 +157,8 @@ Status NamespaceLimits::admit_from_script(const Session& session, Footprint& foo
     each_growth(footprint, [&](const Growth& growth) {
         Namespace& space = growth.limit.space;
         const bool has_victims = !space.candidates().empty() || space.is_pending(Namespace::kCandidates);
-        if (growth.limit.evictor.may_evict() && has_victims)
+        const Relief relief = relief_of(growth.limit);
+        if (relief == Relief::coming || (relief == Relief::none && growth.limit.evictor.may_evict() && has_victims))
             growth.limit.script_writers.insert(session.id);
         else if (may_refuse)
             admitted = refuse_in_namespace(space, false);
@@ -158,19 +175,35 @@ bool NamespaceLimits::work() {
     std::optional<std::int64_t> end_us;
     for (std::size_t left = limited_.size(); left > 0; --left) {
         next_limited_ = (next_limited_ + 1) % limited_.size();
-        Limit& next = *limited_[next_limited_];
-        const bool has_worked = reclaimer_.evict(next.limit);
-        if (!next.limit.is_evicting() && !next.script_writers.empty()) next.script_writers.clear();
-        if (!has_worked) continue;
+        if (!work_on(*limited_[next_limited_])) continue;
         if (!end_us) end_us = clock_.steady_us() + kNamespaceSliceUs;
         if (clock_.steady_us() >= *end_us) break;  // the next call continues here
     }
     return end_us.has_value();
 }
 
+bool NamespaceLimits::work_on(Limit& limit) {
+    const bool has_cooled = has_tier() && limit.cooling->work();
+    if (has_cooled) executor_.drain_effects();
+    if (has_tier()) limit.cooling->check_progress(relief_of(limit) != Relief::none);
+    const Relief relief = relief_of(limit);
+    if (relief == Relief::none) {
+        const bool has_evicted = reclaimer_.evict(limit.limit);
+        if (!limit.limit.is_evicting() && !limit.script_writers.empty()) limit.script_writers.clear();
+        return has_cooled || has_evicted;
+    }
+    limit.limit.stop_evicting();
+    if (relief == Relief::coming || !limit.limit.anyone_waits()) return has_cooled;
+    reclaimer_.wake_all(limit.limit);  // admit() refuses them
+    return true;
+}
+
 std::int64_t NamespaceLimits::next_work_us(std::int64_t now_us) const {
     std::int64_t next_us = namespaces_.is_scanning() ? now_us : kNeverUs;
     for (const Limit* const limit : limited_) next_us = std::min(next_us, limit->limit.next_work_us(now_us));
+    if (!has_tier() || !is_enforced()) return next_us;
+    for (const Limit* const limit : limited_)
+        next_us = std::min(next_us, std::max(now_us, limit->cooling->next_work_us()));
     return next_us;
 }
 

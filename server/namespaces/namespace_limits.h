@@ -6,6 +6,7 @@
 // Invariants:
 //   1. A namespace's limit evicts only its keys, and delays or refuses only the requests that add data to it.
 //   2. It never stops loading, replication, a slot import, `import-mode`, or a script or transaction that has written.
+//   3. It evicts nothing while the tier can make room instead (server/tier/namespace_cooling.h).
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -20,15 +21,18 @@
 #include "datatypes/keyspace/evict.h"
 #include "server/core/footprint.h"
 #include "server/memory/limit.h"
+#include "server/memory/limit_cooling.h"
 #include "server/memory/reclaimer.h"
 
 namespace keel {
 
 class NamespaceLimits {
   public:
+    using MakeCooling = absl::FunctionRef<std::unique_ptr<LimitCooling>(const Namespace&)>;
+
     // For the namespaces that the keyspace has now: create another one after they change.
-    NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer, const SettingsView& settings,
-                    const Clock& clock);
+    NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer, Executor& executor,
+                    MakeCooling make_cooling, const SettingsView& settings, const Clock& clock);
     ~NamespaceLimits();
     NamespaceLimits(const NamespaceLimits&) = delete;
     NamespaceLimits& operator=(const NamespaceLimits&) = delete;
@@ -40,6 +44,8 @@ class NamespaceLimits {
     // For a command of a script, which must not evict. It is refused only if eviction cannot help. Otherwise the
     // session's next script waits for that eviction, even if it declares no key of the namespace.
     [[nodiscard]] Status admit_from_script(const Session& session, Footprint& footprint, bool may_refuse);
+    // Whether reaching its limit would only move values to the tier.
+    [[nodiscard]] bool can_cool(const Namespace& space) const;
 
     // A background task (server/core/scheduler.h), which also runs the namespaces' scan.
     bool work();
@@ -52,6 +58,7 @@ class NamespaceLimits {
         Namespace& space;
         Evictor evictor;
         MemoryLimit limit;
+        std::unique_ptr<LimitCooling> cooling;
         std::unordered_set<std::uint64_t> script_writers;  // sessions whose scripts added to the present excess
     };
     struct Growth {
@@ -63,6 +70,11 @@ class NamespaceLimits {
     // Until `visit` returns false.
     void each_growth(Footprint& footprint, absl::FunctionRef<bool(const Growth&)> visit) const;
     [[nodiscard]] bool is_enforced() const;
+    [[nodiscard]] bool has_tier() const { return keyspace_.cold_store != nullptr; }
+    // Relief::none also while the namespace is within its limit.
+    [[nodiscard]] Relief relief_of(const Limit& limit) const;
+    [[nodiscard]] Room make_room(Limit& limit, bool is_oversized);
+    [[nodiscard]] bool work_on(Limit& limit);
     // Evicts for the session's earlier scripts. Returns a limit that needs more time, or null.
     [[nodiscard]] Limit* evict_for_scripts(const Session& session);
 
@@ -70,6 +82,7 @@ class NamespaceLimits {
     Namespaces& namespaces_;
     Evictor& server_evictor_;
     Reclaimer& reclaimer_;
+    Executor& executor_;
     const SettingsView& settings_;
     const Clock& clock_;
     std::unordered_map<const Namespace*, std::unique_ptr<Limit>> all_;

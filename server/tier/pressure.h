@@ -16,8 +16,9 @@ namespace keel::tier {
 
 enum class Limit : std::uint8_t { nothing, keys, large_values, disk_size, disk_speed, disk_error };
 
-// What the tier lets a namespace with this limit fill with hot values. The rest is for writes.
-[[nodiscard]] constexpr std::uint64_t namespace_target_bytes(std::uint64_t max_bytes) { return max_bytes / 8 * 7; }
+// A namespace with this limit is cooled from `start` down to `target`, so that its writers rarely wait.
+[[nodiscard]] constexpr std::uint64_t namespace_start_bytes(std::uint64_t max_bytes) { return max_bytes / 16 * 15; }
+[[nodiscard]] constexpr std::uint64_t namespace_target_bytes(std::uint64_t max_bytes) { return max_bytes / 16 * 14; }
 
 struct Pressure {
     std::int64_t max_bytes = 0;

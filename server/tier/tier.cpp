@@ -37,7 +37,7 @@ Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock,
       decompressor_(shared_.storage->dictionaries),
       cooler_(
           shared_, segments_, [this](tier::PendingValue value) { disk_->writer.add(std::move(value)); },
-          [this] { return is_on() && used_bytes_() > shared_.settings.memory.max_bytes; }),
+          [this] { return is_on() && is_over_a_limit(); }),
       walk_(shared_, cooler_),
       large_loads_(shared_, lazy_free),
       lender_(shared_, large_loads_, [this] { return pressure(); }) {
@@ -318,31 +318,19 @@ void Tier::finish_loading() {
     segments_.set_loading(false);
 }
 
-void Tier::fit_namespaces() {
-    const Namespaces* const namespaces = shared_.keyspace.namespaces();
-    if (namespaces == nullptr || !is_on()) return;
-    for (const auto& space : namespaces->named()) {
-        if (space->is_over_limit()) fit_namespace(*space);
-    }
+Tier::Intake Tier::intake() const {
+    if (!is_on() || loading_.active()) return {};
+    const tier::Pressure now = pressure();
+    return {.is_open = !now.is_disk_blocked() && now.disk_free_bytes > now.batch_bytes() - now.pending_bytes,
+            .is_overdue = shared_.settings.tier.mode == TierMode::disk && is_writing_overdue(),
+            .pending_bytes = now.pending_bytes,
+            .free_bytes = now.disk_free_bytes};
 }
 
-// At most one pass over its database.
-void Tier::fit_namespace(const Namespace& space) {
-    constexpr std::uint64_t kBatchBytes = 1U << 20U;
-    const auto may_cool_more = [this] {
-        const tier::Pressure now = pressure();
-        return !now.is_disk_blocked() && now.disk_free_bytes > 0 && !is_writing_overdue();
-    };
-    log_notice("Moving values of namespace '{}' to the tier, because it is over its maxmemory", space.settings().name);
-    const std::uint64_t target_bytes = tier::namespace_target_bytes(space.settings().max_bytes);
-    std::uint64_t segment = 0;
-    while (segment != KeyTable::kNoSegment && space.bytes() > target_bytes && may_cool_more()) {
-        do segment = walk_.cool_namespace(space, segment, may_cool_more);
-        while (segment != KeyTable::kNoSegment && pending_bytes() < kBatchBytes);
-        do advance_jobs();
-        while (wait_for_a_job());
-        if (shared_.keyspace.changes.has_records()) shared_.keyspace.changes.report(ChangeCause::load);
-    }
+bool Tier::is_over_a_limit() const {
+    const Namespaces* const namespaces = shared_.keyspace.namespaces();
+    return used_bytes_() > shared_.settings.memory.max_bytes ||
+           (namespaces != nullptr && std::ranges::any_of(namespaces->named(), &Namespace::is_over_limit));
 }
 
 void Tier::make_room(std::int64_t margin_bytes) {

@@ -3,8 +3,8 @@
 // Keeps more data than fits in maxmemory, by compressing rarely used values or moving them to disk. It exists from the
 // moment that `tier-mode` is first not `off`, and connects the parts that README.md lists.
 //
-// Invariant: entries change their form only in run(), work(), settle() and make_room_now(); never in a completion that
-// the poller runs in the middle of a command.
+// Invariant: entries change their form only in run(), work(), settle(), cool_namespace() and make_room_now(); never in
+// a completion that the poller runs in the middle of a command.
 #pragma once
 
 #include <atomic>
@@ -38,15 +38,27 @@ class Tier final : public cold::Store {
 
     static Status check_settings(const SettingsView& settings);
     Status apply_settings();
-    // After loading at startup: cools values of the namespaces above their limit, and blocks meanwhile. Other values are
-    // hot than before the restart, which must neither evict keys nor stop writes.
-    void fit_namespaces();
 
     // In place of Command::run().
     Status run(Context& cx, const Call& call);
     // Writers would wait for a disk that has exceeded tier-timeout. They get kTierWriteTimeout, and no key is evicted:
     // the disk may still respond.
     [[nodiscard]] bool refuses_writers() const;
+
+    // ---- For NamespaceCooling
+
+    struct Intake {
+        bool is_open = false;  // false while the tier is off, full or failing, or data is loading
+        bool is_overdue = false;
+        std::int64_t pending_bytes = 0;
+        std::int64_t free_bytes = 0;  // after the pending writes
+    };
+    [[nodiscard]] Intake intake() const;
+    // See VictimWalk.
+    [[nodiscard]] std::int64_t cool_namespace(const Namespace& space, tier::NamespacePass& pass,
+                                              std::int64_t wanted_bytes) {
+        return walk_.cool_namespace(space, pass, wanted_bytes, pending_bytes() != 0);
+    }
 
     // ---- Tasks of the Scheduler
 
@@ -104,7 +116,7 @@ class Tier final : public cold::Store {
     void make_room(std::int64_t margin_bytes = 0);
     void spare_written_value();
     void finish_loading();
-    void fit_namespace(const Namespace& space);
+    [[nodiscard]] bool is_over_a_limit() const;
     // For tier-always.
     void cool_named_keys();
     void cool_all_keys();

@@ -12,13 +12,17 @@ namespace keel::tier {
 
 namespace {
 
-// A namespace's own limit cools no value. So if it cannot evict, its writers would get OOM because of a read.
-bool would_fill_namespace(const Database& db, Bytes key, std::uint64_t added_bytes) {
-    if (db.namespaces() == nullptr) return false;
+enum class NamespaceFit : std::uint8_t { no, in_exchange, yes };
+
+// Only a large collection may take a namespace over its limit, and only by so much that NamespaceCooling searches again.
+NamespaceFit fit_in_namespace(const Database& db, Bytes key, std::uint64_t added_bytes, bool is_large_collection) {
+    if (db.namespaces() == nullptr) return NamespaceFit::yes;
     const Namespace& space = db.namespaces()->of(key);
     const std::uint64_t max_bytes = space.settings().max_bytes;
-    return max_bytes != 0 && space.candidates().empty() &&
-           space.bytes() + added_bytes > namespace_target_bytes(max_bytes);
+    if (max_bytes == 0 || space.bytes() + added_bytes <= namespace_target_bytes(max_bytes)) return NamespaceFit::yes;
+    const bool fits = is_large_collection ? added_bytes <= namespace_target_bytes(max_bytes)
+                                          : space.bytes() + added_bytes <= max_bytes;
+    return fits && space.bytes() <= namespace_start_bytes(max_bytes) ? NamespaceFit::in_exchange : NamespaceFit::no;
 }
 
 }  // namespace
@@ -64,9 +68,12 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     // OBJECT ENCODING does not count as an access.
     const bool is_access = !static_cast<const Session*>(cx.caller)->no_touch && cx.command->parent() == nullptr;
     const bool is_large_collection = stored.is_large() && value.get().type != Type::string;
-    const bool may_promote =
-        is_access && (is_large_collection || !would_fill_namespace(cx.db(), key.text, loaded.bytes));
-    if (only_reads && !(may_promote && should_promote(key.hash, bytes, is_large_collection))) {
+    const auto promotes = [&] {
+        const NamespaceFit fit = fit_in_namespace(cx.db(), key.text, loaded.bytes, is_large_collection);
+        return fit != NamespaceFit::no &&
+               should_promote(key.hash, bytes, is_large_collection, fit == NamespaceFit::in_exchange);
+    };
+    if (only_reads && !(is_access && promotes())) {
         loaded.loans.push_back({key, cold::Ref{stored}});
     } else {
         ++shared_.counters.promoted;
@@ -76,11 +83,15 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     return {};
 }
 
-bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes, bool is_large_collection) {
+bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes, bool is_large_collection,
+                                 bool fills_namespace) {
     if (shared_.settings.tier.cools_everything()) return false;
     const Pressure now = pressure_();
     const bool has_room = now.max_bytes == 0 || now.above_target() + static_cast<std::int64_t>(bytes) < -now.headroom();
-    if (has_room && !shared_.keyspace.beside_child()) return true;
+    if (fills_namespace &&
+        (shared_.settings.tier.mode == TierMode::off || !now.can_absorb(static_cast<std::int64_t>(bytes))))
+        return false;
+    if (has_room && !fills_namespace && !shared_.keyspace.beside_child()) return true;
     if (is_large_collection && now.can_absorb(static_cast<std::int64_t>(bytes))) return true;
     // Another value becomes cold in exchange, or is evicted. A full server is usually just above its limit; but while
     // writers wait for room, reads must not take it.

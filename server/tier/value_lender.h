@@ -40,7 +40,8 @@ class ValueLender {
         std::uint64_t decompressed = 0;
     };
     Status load(Context& cx, const Key& key, Entry& entry, Use use, Loaded& loaded);
-    [[nodiscard]] bool should_promote(std::uint64_t hash, std::size_t bytes, bool is_large_collection);
+    [[nodiscard]] bool should_promote(std::uint64_t hash, std::size_t bytes, bool is_large_collection,
+                                      bool fills_namespace);
     [[nodiscard]] bool was_read_recently(std::uint64_t hash);
 
     Shared& shared_;

@@ -32,17 +32,34 @@ void VictimWalk::step(double share, absl::FunctionRef<bool()> wants_more) {
     if (has_found_enough()) is_exhausted_ = false;
 }
 
-std::uint64_t VictimWalk::cool_namespace(const Namespace& space, std::uint64_t segment,
-                                         absl::FunctionRef<bool()> wants_more) {
+std::int64_t VictimWalk::cool_namespace(const Namespace& space, NamespacePass& pass, std::int64_t wanted_bytes,
+                                        bool has_pending) {
     Database& db = shared_.keyspace.db(space.settings().db);
-    segment = db.table().empty() ? KeyTable::kNoSegment : db.table().segment_from(segment);
-    if (segment == KeyTable::kNoSegment) return segment;
+    if (pass.segment == 0) pass.uses_candidates = !space.is_pending() && space.candidates().size() == space.keys();
+    const KeyTable& table = pass.uses_candidates ? space.candidates() : db.table();
+    pass.segment = table.empty() ? KeyTable::kNoSegment : table.segment_from(pass.segment);
+    if (pass.segment == KeyTable::kNoSegment) return 0;
     candidates_.clear();
-    collect_segment(db, segment);
-    for (const Candidate& candidate : candidates_) {
-        if (&db.namespaces()->of(candidate.entry->key()) == &space && wants_more()) cooler_.cool(db, *candidate.entry);
+    table.each_of(pass.segment++, [&](Entry* entry) {
+        if (cold::is_on_disk(entry) || &db.namespaces()->of(entry->key()) != &space) return;
+        if (has_pending && entry->is_cold() && cold::View{entry->payload()}.is_shared())
+            pass.found_bytes += cold::View{entry->payload()}.stored_bytes();
+        collect(db, entry);
+    });
+    std::ranges::sort(candidates_, std::greater{},
+                      [&](const Candidate& one) { return space.ages().idle_seconds(*one.entry); });
+    // It is choosy only while no writer waits.
+    std::size_t victims = space.is_over_limit() ? candidates_.size() : (candidates_.size() + 3) / 4;
+    std::int64_t cooled_bytes = 0;
+    for (const auto [entry, bytes] : candidates_) {
+        if (victims != 0 && cooled_bytes < wanted_bytes) {
+            if (!cooler_.cool(db, *entry)) continue;
+            --victims;
+            cooled_bytes += static_cast<std::int64_t>(bytes);
+        }
+        pass.found_bytes += bytes;
     }
-    return segment + 1;
+    return cooled_bytes;
 }
 
 // False at the end of a pass.
@@ -52,17 +69,15 @@ bool VictimWalk::collect_candidates() {
         const KeyTable& table = shared_.keyspace.db(db_).table();
         segment_ = table.empty() ? KeyTable::kNoSegment : table.segment_from(segment_);
         if (segment_ == KeyTable::kNoSegment) continue;
-        collect_segment(shared_.keyspace.db(db_), segment_++);
+        table.each_of(segment_++, [this, &db = shared_.keyspace.db(db_)](Entry* entry) { collect(db, entry); });
         return true;
     }
     return false;
 }
 
-void VictimWalk::collect_segment(const Database& db, std::uint64_t segment) {
-    db.table().each_of(segment, [&](Entry* entry) {
-        if (cold::is_on_disk(entry) || !shared_.keyspace.may_cool(db, *entry) || is_feed_value(db, *entry)) return;
-        if (const std::size_t bytes = cooler_.coolable_bytes(*entry)) candidates_.push_back({entry, bytes});
-    });
+void VictimWalk::collect(const Database& db, Entry* entry) {
+    if (cold::is_on_disk(entry) || !shared_.keyspace.may_cool(db, *entry) || is_feed_value(db, *entry)) return;
+    if (const std::size_t bytes = cooler_.coolable_bytes(*entry)) candidates_.push_back({entry, bytes});
 }
 
 void VictimWalk::end_pass(double share) {

@@ -12,15 +12,23 @@
 
 namespace keel::tier {
 
+// One pass over the keys of a namespace.
+struct NamespacePass {
+    std::uint64_t segment = 0;      // kNoSegment at the end
+    std::uint64_t found_bytes = 0;  // of values that can be cooled, or are being cooled
+    bool uses_candidates = false;   // the namespace's own table, instead of its database's
+};
+
 class VictimWalk {
   public:
     VictimWalk(Shared& shared, Cooler& cooler) : shared_(shared), cooler_(cooler) {}
 
     // Visits about 100 keys, and cools that share of the coolable ones, while `wants_more` returns true.
     void step(double share, absl::FunctionRef<bool()> wants_more);
-    // Cools all values of the namespace in one segment of its table. Returns where to continue, or kNoSegment.
-    [[nodiscard]] std::uint64_t cool_namespace(const Namespace& space, std::uint64_t segment,
-                                               absl::FunctionRef<bool()> wants_more);
+    // Visits about 100 keys, cools the namespace's least used values among them, and returns their bytes.
+    // `has_pending`: some values are being compressed or written.
+    [[nodiscard]] std::int64_t cool_namespace(const Namespace& space, NamespacePass& pass, std::int64_t wanted_bytes,
+                                              bool has_pending);
     // A whole pass has found next to nothing. Further steps only count, until they have found enough.
     [[nodiscard]] bool is_exhausted() const { return is_exhausted_; }
     // Forgets what the last passes have found.
@@ -33,7 +41,7 @@ class VictimWalk {
         std::size_t bytes;
     };
     [[nodiscard]] bool collect_candidates();
-    void collect_segment(const Database& db, std::uint64_t segment);
+    void collect(const Database& db, Entry* entry);
     void end_pass(double share);
     [[nodiscard]] std::uint64_t score_of(const Entry& entry) const;
     void update_threshold(double share);

@@ -1,22 +1,35 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Values that become hot without a write do not push a namespace over its limit."""
+"""A namespace at its own limit evicts keys or refuses writes only if the tier cannot make room."""
 import pytest
 
 import keel
+import namespaces
 import tiers
 from slicing import stat
 
 pytestmark = keel.keel_only
 NUMBERS = range(600)
+both_policies = pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
 
 
 def compressible(number, version=0):
     return tiers.noise(number, version, 100) * 40
 
 
+def start_limited(start, policy, config=None, limit="1mb"):
+    return start({**tiers.ROOMY, "namespace": "limited {move} maxmemory %s policy %s" % (limit, policy), **(config or {})})
+
+
+def check_fits(c, keys):
+    assert c("SET", "{move}new", 1) == "OK"
+    assert (c("DBSIZE"), stat(c, "evicted_keys")) == (keys + 1, 0)
+    assert namespaces.usage(c)["limited"]["bytes"] < namespaces.usage(c)["limited"]["maxmemory"] + 1000
+    namespaces.check(c)
+
+
 def start_with_cold_namespace(start, policy, config):
     """Its values take more than twice its limit when they are hot."""
-    server = start({**tiers.ROOMY, "namespace": "limited {move} maxmemory 1mb policy " + policy, **config})
+    server = start_limited(start, policy, config)
     with server.client() as c:
         for first in NUMBERS[::100]:
             tiers.write(c, range(first, first + 100), compressible)
@@ -46,3 +59,57 @@ def test_reads_do_not_stop_the_writes_of_a_namespace(start):
     with start_with_cold_namespace(start, "noeviction", {}).client() as c:
         tiers.check(c, NUMBERS, compressible)
         assert c("SET", "{move}new", 1) == "OK" and tiers.tier_of(c, tiers.key(0)) == "memory"
+
+
+@both_policies
+def test_a_namespace_still_fits_after_a_reload_and_a_promotion(start, policy):
+    primary = start_with_cold_namespace(start, policy, {})
+    with primary.client() as c, start_limited(start, policy).client() as replica:
+        assert replica("REPLICAOF", "127.0.0.1", primary.port) == "OK"
+        keel.wait_for(lambda: keel.info_of(replica, "replication")["master_link_status"] == "up", 60)
+        for client, command in (replica, ["REPLICAOF", "NO", "ONE"]), (c, ["DEBUG", "RELOAD"]):
+            assert client.pipeline([command, ["SET", "{move}new", 1]]) == ["OK", "OK"]
+            check_fits(client, len(NUMBERS) + 1)
+
+
+@both_policies
+@pytest.mark.parametrize("limit", ["1mb", "2mb"])
+def test_a_namespace_still_fits_after_a_read_of_a_large_collection(start, policy, limit):
+    with start_limited(start, policy, limit="10mb").client() as c:
+        assert c("RPUSH", "{move}list", *map(tiers.noise, range(350))) == 350
+        tiers.cool_all(c)
+        assert c("NAMESPACE", "SET", "limited", "maxmemory", limit) == "OK"
+        tiers.write(c, range(200))
+        assert c("LINDEX", "{move}list", 7) == tiers.noise(7)
+        check_fits(c, 201)
+
+
+@both_policies
+def test_scripts_with_undeclared_keys_wait_for_the_tier(start, policy):
+    with start_limited(start, policy).client() as c:
+        script = "return redis.call('SET', ARGV[1], ARGV[2])"
+        assert set(c.pipeline(["EVAL", script, 0, tiers.key(n), tiers.noise(n)] for n in NUMBERS)) == {"OK"}
+        check_fits(c, len(NUMBERS))
+
+
+def test_a_cache_evicts_if_its_values_do_not_compress(start):
+    with start_limited(start, "allkeys-lru", {"tier-mode": "compress"}).client() as c:
+        tiers.write(c, NUMBERS)
+        assert stat(c, "evicted_keys") > 0 and stat(c, "tier_cooled_values") > 0
+
+
+def test_writes_are_refused_once_the_tier_is_full(start):
+    with start_limited(start, "noeviction", {"tier-max-size": "32mb"}).client() as c:
+        value = tiers.noise(0, size=100_000)
+        assert len(tiers.write_until_oom(c, lambda _: value)) > 100
+
+
+@pytest.mark.parametrize("policy, config, fault", [("noeviction", {}, ["FAIL-WRITES", 0, tiers.ALL_CALLS]),
+                                                   ("allkeys-lru", {"tier-timeout": 200}, ["WRITE-DELAY", 600_000])],
+                         ids=["failing", "hung"])
+def test_writes_are_refused_until_the_disk_recovers(start, policy, config, fault):
+    with start_limited(start, policy, config).client() as c:
+        with tiers.fault(c, *fault):
+            accepted = tiers.write_until_oom(c)
+        keel.wait_for(lambda: c("SET", "{move}new", 1) == "OK", 60)
+        check_fits(c, len(accepted))
