@@ -7,8 +7,8 @@ import contextlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-import cluster_tool  # type: ignore[import]
 import encryption  # type: ignore[import]
+from cluster_tool import run as keel_cluster  # type: ignore  # of tests/e2e, which mypy can mistake for tools/cluster_tool
 
 from .. import config
 from ..cluster import Cluster, key_in, view_of
@@ -126,7 +126,7 @@ class ShopCluster(Cluster):
             self.switch_over(shard, shard.members[member])
 
     def run_tool(self, *arguments: str) -> None:
-        done = cluster_tool.run(*arguments, "-h", self.nodes[0].address, *login_options("operator"), status=None)
+        done = keel_cluster(*arguments, "-h", self.nodes[0].address, *login_options("operator"), status=None)
         with (self.logs / "keel-cluster.log").open("a") as log:
             print("keel-cluster", *arguments, "\n" + done.stderr + done.stdout, file=log)
         if done.returncode != 0:
