@@ -15,8 +15,8 @@ from setting_usage import read_text, server_sources
 pytestmark = keel_only
 
 ADD_FIELDS = "declare these fields in server/metrics/catalog/, and regenerate docs/reference/info.md"
-# Log messages, file signatures, options, a span status and a time zone that look like an error reply.
-NOT_ERROR_CODES = {"AOF", "DISCONNECTED", "EIP:", "HYLL", "KEEPEXPIRED", "PART", "RECOMPUTE", "REDIS", "SITE", "TLS",
+# Log messages, file signatures, options, a payload, a span status and a time zone that look like an error reply.
+NOT_ERROR_CODES = {"AOF", "COORDINATE", "DISCONNECTED", "EIP:", "HYLL", "KEEPEXPIRED", "PART", "RECOMPUTE", "REDIS", "SITE", "TLS",
                    "TLS:", "UTC", "VALKEY", "WARNING:", "ZONERULES"}
 
 
