@@ -57,6 +57,16 @@ int clock_gettime(clockid_t clock, struct timespec* now) {
     return 0;
 }
 
+// The server also times its clients with the cycle counter, and gives a replication stream a multiple of that time. Unless
+// that clock stops, a preemption lengthens the stream's slice. The symbol is CycleClock::scale_.
+extern uint64_t cycle_clock_scale __asm__("_ZN4keel10CycleClock6scale_E") __attribute__((weak));
+
+static void set_cycle_clock(int runs) {
+    static uint64_t calibrated;
+    if (cycle_clock_scale != 0) calibrated = cycle_clock_scale;
+    cycle_clock_scale = runs ? calibrated : 0;
+}
+
 static void begin_iteration(void) {
     const int is_stepping = step_ns >= 0;
     if (is_stepping) send(control, &readings, sizeof readings, MSG_NOSIGNAL);
@@ -64,6 +74,7 @@ static void begin_iteration(void) {
     do received = recv(control, &step_ns, sizeof step_ns, is_stepping ? 0 : MSG_DONTWAIT);
     while (received < 0 && errno == EINTR);
     if (received != sizeof step_ns) step_ns = -1;
+    if (is_stepping != (step_ns >= 0)) set_cycle_clock(step_ns < 0);
     readings = 0;
     catch_up();
 }
