@@ -324,7 +324,7 @@ set(e2e_newest test_namespace_feed test_settings_cluster test_settings_compariso
                test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
-               test_replication_peers test_setting_effects test_stream_state test_backup_connection)
+               test_replication_peers test_setting_effects test_stream_state test_backup_connection test_search_definitions)
 # Files that `tools/test --sanitizers` runs: networking, scripting, loading and replication.
 set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
              test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify

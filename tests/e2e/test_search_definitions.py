@@ -232,6 +232,7 @@ def test_a_backup_restores_the_indexes_that_a_flush_has_dropped(nodes, start, ar
 
 
 @plain_only
+@pytest.mark.newest_peers
 def test_a_flush_reaches_a_replica_without_search(start):
     node, replica = clusters.cluster(start, 1, 1, kinds=("keel", "valkey"))
     group.linked(replica)

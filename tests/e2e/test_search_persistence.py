@@ -230,6 +230,7 @@ def test_servers_without_search_load_the_keys(start, peer):
 
 @plain_only
 @pytest.mark.parametrize("option, drop", [("", "FT.DROPINDEX i DD"), ("TEMPORARY 1", "PING")], ids=["dd", "temporary"])
+@pytest.mark.newest_peers
 def test_a_replica_without_search_deletes_the_documents(start, option, drop):
     server = primary(start, {"namespace": "docs doc: feed changes"})
     replica = replica_of(start, server, binary=peers.binary("valkey-9.1"))
