@@ -100,8 +100,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         elif reply is HANG:
             self.rfile.read()
             reply = b""
-        self.wfile.write(reply)
         self.close_connection = b"Content-Length" not in reply or receiver.closes_connections
+        self.wfile.write(reply)  # last: the test may continue as soon as keel has the response
 
 
 class Receiver(http.server.ThreadingHTTPServer):
