@@ -26,6 +26,20 @@ std::size_t allocator_rounding_bytes(const OutputBuffer& output) {
     return bytes;
 }
 
+// A block that the keyspace also holds is data. O(chunks)
+std::size_t own_output_bytes(const OutputBuffer& output) {
+    OutputBuffer::ReferencedBytes referenced;
+    output.add_referenced_bytes(referenced);
+    return output.memory_bytes() - (referenced.total - referenced.sole_owner);
+}
+
+// Without shared blocks, the size of the output suffices. The distance keeps the cost of counting linear.
+std::uint64_t next_recount_at(const Connection& connection, std::size_t own_bytes) {
+    constexpr std::uint64_t kSentBytesPerChunk = 256;
+    if (own_bytes == connection.output.memory_bytes()) return UINT64_MAX;
+    return connection.bytes_out + connection.output.chunk_count() * kSentBytesPerChunk;
+}
+
 }  // namespace
 
 void LargestReply::consider(const Connection& connection) {
@@ -36,16 +50,21 @@ void LargestReply::consider(const Connection& connection) {
     const std::size_t new_bytes = output.memory_bytes() - earlier_bytes;
     if (new_bytes <= bytes()) return;
 
-    // A block that the keyspace also holds is data.
-    OutputBuffer::ReferencedBytes referenced;
-    output.add_referenced_bytes(referenced);
-    const std::size_t own_bytes = output.memory_bytes() - (referenced.total - referenced.sole_owner);
+    const std::size_t own_bytes = own_output_bytes(output);
     if (own_bytes <= std::max(bytes(), OutputBuffer::kLargestChunk)) return;
 
     connection_ = &connection;
     end_ = connection.output_end();
     memory_bytes_ = std::min(new_bytes, own_bytes);
     rounding_bytes_ = allocator_rounding_bytes(output);
+    recount_at_ = next_recount_at(connection, own_bytes);
+}
+
+[[gnu::noinline]] void LargestReply::note_partial_write(const Connection& connection) {
+    if (connection_ != &connection || connection.bytes_out < recount_at_ || connection.bytes_out >= end_) return;
+    const std::size_t own_bytes = own_output_bytes(connection.output);
+    memory_bytes_ = std::min(memory_bytes_, own_bytes);
+    recount_at_ = next_recount_at(connection, own_bytes);
 }
 
 std::size_t LargestReply::release(const Connection& connection) {

@@ -23,6 +23,8 @@ class LargestReply {
   public:
     // After a request has ended.
     void consider(const Connection& connection);
+    // After a write that has left output unsent.
+    void note_partial_write(const Connection& connection);
     // Returns the connection's part of bytes().
     std::size_t release(const Connection& connection);
 
@@ -34,7 +36,8 @@ class LargestReply {
     const Connection* connection_ = nullptr;
     std::uint64_t end_ = 0;  // Session::output_end() after the reply
     std::size_t memory_bytes_ = 0;
-    std::size_t rounding_bytes_ = 0;  // which the allocator adds to memory_bytes_
+    std::uint64_t recount_at_ = UINT64_MAX;  // the Session::bytes_out at which memory_bytes_ is counted again
+    std::size_t rounding_bytes_ = 0;         // which the allocator adds to memory_bytes_
 };
 
 }  // namespace keel

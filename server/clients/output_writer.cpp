@@ -144,7 +144,10 @@ void OutputWriter::write(Connection& connection) {
         return deps_.limits.close_for_output(session);
     std::uint32_t events = 0;
     if (!connection.ending && !connection.ended) events |= EPOLLRDHUP;
-    if (left) events |= EPOLLOUT;
+    if (left) {
+        events |= EPOLLOUT;
+        deps_.limits.largest_reply().note_partial_write(connection);
+    }
     const bool reads = !connection.ended && !session.close_after_reply;
     if (reads) events |= EPOLLIN;
     deps_.sockets.watch(connection, events, share == 0 && left);

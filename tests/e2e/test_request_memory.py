@@ -186,6 +186,17 @@ def test_a_value_that_a_reply_refers_to_counts_for_maxmemory(server, c):
         assert c("SET", "other", "value").code == "OOM"
 
 
+def test_the_sent_part_of_a_reply_leaves_no_room_above_maxmemory(server, c):
+    c("MSET", "short", "x" * 10_000, "long", "x" * MB)
+    limit_memory(c, 2 * MB, "noeviction")
+    with server.client() as reader:
+        send_without_reading(c, reader, [["MGET", *["short"] * 2000, *["long"] * 100]])
+        assert_writes_are_unaffected(c)
+        reader.exactly(21 * MB)
+        assert c("SETRANGE", "filler", 3 * MB, "x") == 3 * MB + 1
+        assert c("SET", "other", "value").startswith("OOM")
+
+
 # ---- The output limit
 
 def test_the_output_limit_stops_a_query(server, c):
