@@ -23,6 +23,8 @@ class LimitCooling {
     LimitCooling& operator=(const LimitCooling&) = delete;
 
     [[nodiscard]] virtual Relief relief() const = 0;
+    // The namespace evicts whatever relief() says, because its own writes have filled it.
+    [[nodiscard]] virtual bool must_evict() const = 0;
     // One slice. Returns false if it had nothing to do.
     virtual bool work() = 0;
     // After each work(), once its changes are counted. `is_awaited`: writers depend on the tier now.

@@ -77,13 +77,16 @@ bool NamespaceLimits::can_cool(const Namespace& space) const {
 
 Relief NamespaceLimits::relief_of(const Limit& limit) const {
     if (!has_tier() || !limit.space.is_over_limit() || !reclaimer_.may_evict()) return Relief::none;
-    return limit.cooling->relief();
+    return limit.cooling->must_evict() ? Relief::none : limit.cooling->relief();
 }
 
 Room NamespaceLimits::make_room(Limit& limit, bool is_oversized) {
-    const Relief relief = relief_of(limit);
-    if (relief == Relief::none || is_oversized) return reclaimer_.make_room(limit.limit, is_oversized);
-    return relief == Relief::coming ? Room::coming : Room::none;
+    if (is_oversized || relief_of(limit) == Relief::none) {
+        const Room room = reclaimer_.make_room(limit.limit, is_oversized);
+        if (room != Room::none || is_oversized) return room;
+    }
+    // Also if eviction has just taken the last key with a TTL.
+    return relief_of(limit) == Relief::coming ? Room::coming : Room::none;
 }
 
 // ---- Admission
@@ -172,6 +175,7 @@ Status NamespaceLimits::admit_from_script(const Session& session, Footprint& foo
 bool NamespaceLimits::work() {
     if (namespaces_.is_scanning()) namespaces_.scan(clock_, kNamespaceSliceUs);
     if (!is_enforced()) return false;
+    if (has_tier()) executor_.drain_effects();  // charges the values that the tier has moved
     std::optional<std::int64_t> end_us;
     for (std::size_t left = limited_.size(); left > 0; --left) {
         next_limited_ = (next_limited_ + 1) % limited_.size();

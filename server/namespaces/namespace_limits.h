@@ -6,7 +6,7 @@
 // Invariants:
 //   1. A namespace's limit evicts only its keys, and delays or refuses only the requests that add data to it.
 //   2. It never stops loading, replication, a slot import, `import-mode`, or a script or transaction that has written.
-//   3. It evicts nothing while the tier can make room instead (server/tier/namespace_cooling.h).
+//   3. While the tier can make room, it evicts only for writes (server/tier/cooling_allowance.h).
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -44,7 +44,7 @@ class NamespaceLimits {
     // For a command of a script, which must not evict. It is refused only if eviction cannot help. Otherwise the
     // session's next script waits for that eviction, even if it declares no key of the namespace.
     [[nodiscard]] Status admit_from_script(const Session& session, Footprint& footprint, bool may_refuse);
-    // Whether reaching its limit would only move values to the tier.
+    // Whether the tier would take its values when it has no key to evict.
     [[nodiscard]] bool can_cool(const Namespace& space) const;
 
     // A background task (server/core/scheduler.h), which also runs the namespaces' scan.

@@ -21,6 +21,10 @@ Relief NamespaceCooling::relief() const {
     return intake.is_overdue || is_stalled_ ? Relief::overdue : Relief::coming;
 }
 
+std::int64_t NamespaceCooling::allowed_bytes() const {
+    return space_.candidates().empty() ? INT64_MAX : tier_->allowance(space_).bytes(space_, tier_->load_steps());
+}
+
 // Growth outdates a fruitless pass at once, because eviction would not wait for the slow search.
 bool NamespaceCooling::is_exhausted() const {
     return was_fruitless_ && space_.bytes() <= least_bytes_ + space_.settings().max_bytes / 32;
@@ -35,6 +39,7 @@ bool NamespaceCooling::work() {
     next_work_us_ = kNeverUs;
     least_bytes_ = std::min(least_bytes_, bytes);
     is_active_ = bytes > (is_active_ ? namespace_target_bytes(max_bytes) : namespace_start_bytes(max_bytes));
+    is_active_ = is_active_ && !must_evict();
     if (!is_active_ || (was_fruitless_ && !is_exhausted())) {
         was_fruitless_ = false;
         is_whole_pass_ = pass_.segment == 0;
@@ -53,7 +58,7 @@ bool NamespaceCooling::work() {
             return false;
         }
         const std::uint64_t wanted_bytes = std::min(bytes - namespace_target_bytes(max_bytes), kNamespaceBatchBytes);
-        batch_left_bytes_ = std::min(static_cast<std::int64_t>(wanted_bytes), intake.free_bytes);
+        batch_left_bytes_ = std::min({static_cast<std::int64_t>(wanted_bytes), intake.free_bytes, allowed_bytes()});
     }
     cool_slice();
     next_batch_us_ = next_search_us_ = now_us + kNamespacePauseUs;
@@ -63,6 +68,7 @@ bool NamespaceCooling::work() {
 
 // Commands that do not wait, such as LREM, can make a value hot as often as it is cooled.
 void NamespaceCooling::check_progress(bool is_awaited) {
+    tier_->allowance(space_).update(space_, tier_->load_steps());
     is_stalled_ = false;
     if (!is_awaited) {
         progress_bytes_ = UINT64_MAX;
@@ -77,8 +83,10 @@ void NamespaceCooling::check_progress(bool is_awaited) {
 void NamespaceCooling::cool_slice() {
     const std::int64_t end_us = clock_.steady_us() + kNamespaceCoolingUs;
     if (pass_.segment == 0) least_bytes_ = space_.bytes();
+    const std::int64_t wanted_bytes = batch_left_bytes_;
     do batch_left_bytes_ -= tier_->cool_namespace(space_, pass_, batch_left_bytes_);
     while (pass_.segment != KeyTable::kNoSegment && batch_left_bytes_ > 0 && clock_.steady_us() < end_us);
+    tier_->allowance(space_).note_cooled(space_, wanted_bytes - batch_left_bytes_);
     if (has_found_enough()) was_fruitless_ = false;
     if (pass_.segment == KeyTable::kNoSegment) end_pass();
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Keeps one namespace within its own limit by cooling its values, a slice at a time. It does not matter what made them
-// hot: writes, reads or a load. NamespaceLimits applies the namespace's policy only when this cannot help.
+// Keeps one namespace within its own limit by cooling its values, a slice at a time. A namespace with keys to evict
+// cools only within its CoolingAllowance. NamespaceLimits applies the namespace's policy when this cannot help.
 //
 // Invariant: writers wait only while the namespace has shrunk within the last tier-timeout.
 #pragma once
@@ -23,11 +23,13 @@ class NamespaceCooling final : public LimitCooling {
         : tier_(tier), space_(space), settings_(settings), clock_(clock) {}
 
     [[nodiscard]] Relief relief() const override;
+    [[nodiscard]] bool must_evict() const override { return allowed_bytes() <= 0; }
     bool work() override;
     void check_progress(bool is_awaited) override;
     [[nodiscard]] std::int64_t next_work_us() const override { return next_work_us_; }
 
   private:
+    [[nodiscard]] std::int64_t allowed_bytes() const;
     [[nodiscard]] bool is_exhausted() const;
     [[nodiscard]] bool has_found_enough() const;
     void cool_slice();

@@ -11,6 +11,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <unordered_map>
 #include <utility>
 
 #include "conf/settings/memory.h"
@@ -18,6 +19,7 @@
 #include "conf/settings_view.h"
 #include "persistence/tier/storage.h"
 #include "protocol/base/log.h"
+#include "server/tier/cooling_allowance.h"
 
 namespace keel::tier {
 
@@ -70,6 +72,9 @@ struct Shared {
     Counters counters{};
     JobSignal job_signal{};
     const void* spared_value = nullptr;  // the payload of a large value that must stay hot: see Tier::make_room()
+    std::uint64_t load_steps = 0;        // grows whenever a load, replication or an import adds data
+    // They outlast NamespaceCooling, which a change of settings replaces. The keys are never dereferenced.
+    std::unordered_map<const Namespace*, CoolingAllowance> allowances{};
 
     // Whatever lazyfree-lazy-server-del says.
     Entry* change_form(Database& db, const Key& key, Entry& entry, const ValueRef& value, bool frees_lazily) const {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/settings/network.h"
+#include "conf/settings/process.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
 #include "persistence/tier/value_image.h"
@@ -11,6 +12,7 @@
 #include "server/core/loading.h"
 #include "server/core/scheduler.h"
 #include "server/net/poller.h"
+#include "server/session/session.h"
 
 namespace keel {
 
@@ -19,6 +21,13 @@ constexpr std::int64_t kCoolingSliceUs = 200;
 
 std::int64_t signed_bytes(std::uint64_t bytes) {
     return static_cast<std::int64_t>(std::min(bytes, std::uint64_t{1} << 60));
+}
+
+// The session that merges the writes of other sites is obeyed too, but has no user.
+bool is_replay_or_import(const Caller& caller) {
+    if (!caller.is_obeyed) return false;
+    const auto& session = static_cast<const Session&>(caller);
+    return session.authenticated || session.import_slots != nullptr;
 }
 }  // namespace
 
@@ -112,6 +121,7 @@ Status Tier::run(Context& cx, const Call& call) {
         written_key_ = key_at < call.words.size() ? call.words[key_at] : Bytes{};
         if (loaded_bytes() - loaded_before_work_ > max_promotion_excess(shared_.settings)) make_room();
     }
+    if (shared_.settings.process.import_mode || is_replay_or_import(*cx.caller)) ++shared_.load_steps;
     const bool was_applying = is_applying_;  // of the script that calls this command
     is_applying_ = was_applying || (cx.caller->is_obeyed && cx.caller->deny_blocking);
     Status status = lender_.run(cx, call);
@@ -304,6 +314,7 @@ void Tier::cron() {
 // A load may take the hot share, and more of the disk. Otherwise data that fitted would not fit again if it compresses a
 // little worse in its new order.
 void Tier::make_room_now() {
+    ++shared_.load_steps;
     has_loaded_ = has_loaded_ || loading_.active();
     segments_.set_loading(has_loaded_);
     make_room();

@@ -54,6 +54,8 @@ class Tier final : public cold::Store {
         std::int64_t free_bytes = 0;  // after the pending writes
     };
     [[nodiscard]] Intake intake() const;
+    [[nodiscard]] tier::CoolingAllowance& allowance(const Namespace& space) { return shared_.allowances[&space]; }
+    [[nodiscard]] std::uint64_t load_steps() const { return shared_.load_steps; }
     // See VictimWalk.
     [[nodiscard]] std::int64_t cool_namespace(const Namespace& space, tier::NamespacePass& pass,
                                               std::int64_t wanted_bytes) {

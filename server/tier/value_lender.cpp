@@ -77,6 +77,8 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
         loaded.loans.push_back({key, cold::Ref{stored}});
     } else {
         ++shared_.counters.promoted;
+        if (const Namespace* const space = cx.keyspace.named_namespace(cx.db().index(), key.text))
+            shared_.allowances[space].note_promoted(*space, bytes, only_reads);
         if (stored.is_large()) large_loads_.note_promoted(stored);
     }
     cx.db().change_form(key, entry, value.release());

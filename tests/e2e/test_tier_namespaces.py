@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""A namespace at its own limit evicts keys or refuses writes only if the tier cannot make room."""
+"""At its own limit, a namespace evicts only for its writes, and refuses them only if the tier cannot make room."""
 import pytest
 
 import keel
@@ -27,19 +27,21 @@ def check_fits(c, keys):
     namespaces.check(c)
 
 
-def start_with_cold_namespace(start, policy, config):
+def start_with_cold_namespace(start, policy, config, value=compressible):
     """Its values take more than twice its limit when they are hot."""
     server = start_limited(start, policy, config)
     with server.client() as c:
         for first in NUMBERS[::100]:
-            tiers.write(c, range(first, first + 100), compressible)
+            tiers.write(c, range(first, first + 100), value)
             tiers.cool_all(c)
         assert c("SET", "other", tiers.noise(0)) == c("SAVE") == "OK"
     return server
 
 
 @pytest.mark.parametrize("policy, config", [("allkeys-lru", {}), ("noeviction", {"appendonly": "yes"}),
-                                            ("noeviction", {"tier-mode": "compress"})], ids=["rdb", "aof", "compress"])
+                                            ("noeviction", {"tier-mode": "compress"}), ("allkeys-lru", {"appendonly": "yes"}),
+                                            ("allkeys-lru", {"tier-mode": "compress"})],
+                         ids=["rdb", "aof", "compress", "cache-aof", "cache-compress"])
 def test_a_namespace_still_fits_after_a_restart(start, policy, config):
     with start_with_cold_namespace(start, policy, config).restart().client() as c:
         assert c("SET", "{move}new", 1) == "OK"
@@ -84,7 +86,7 @@ def test_a_namespace_still_fits_after_a_read_of_a_large_collection(start, policy
         check_fits(c, 201)
 
 
-@both_policies
+@pytest.mark.parametrize("policy", ["volatile-lru", "noeviction"])
 def test_scripts_with_undeclared_keys_wait_for_the_tier(start, policy):
     with start_limited(start, policy).client() as c:
         script = "return redis.call('SET', ARGV[1], ARGV[2])"
@@ -92,9 +94,51 @@ def test_scripts_with_undeclared_keys_wait_for_the_tier(start, policy):
         check_fits(c, len(NUMBERS))
 
 
-def test_a_cache_evicts_if_its_values_do_not_compress(start):
-    with start_limited(start, "allkeys-lru", {"tier-mode": "compress"}).client() as c:
+def test_a_cache_evicts_for_its_writes_and_leaves_the_tier_to_others(start):
+    with start_limited(start, "allkeys-lru").client() as c:
         tiers.write(c, NUMBERS)
+        assert stat(c, "evicted_keys") > 0 and stat(c, "tier_cooled_values") == 0
+
+
+def test_a_cache_evicts_again_after_a_restart_and_reads(start):
+    with start_with_cold_namespace(start, "allkeys-lru", {}).restart().client() as c:
+        for _ in range(3):
+            tiers.check(c, NUMBERS, compressible)
+        assert stat(c, "tier_promoted_values") > 0
+        tiers.write(c, range(1000, 2000))
+        assert c("DBSIZE") < len(NUMBERS)
+
+
+def test_a_cache_keeps_its_keys_when_writes_make_them_hot(start):
+    with start_with_cold_namespace(start, "allkeys-lru", {}).client() as c:
+        assert set(c.pipeline(["SETRANGE", tiers.key(n), 0, "x"] for n in NUMBERS)) == {4000}
+        assert (c("DBSIZE"), stat(c, "evicted_keys")) == (len(NUMBERS) + 1, 0)
+
+
+def test_a_cache_keeps_replicated_and_imported_keys(start):
+    primary = start_limited(start, "allkeys-lru", {"import-mode": "yes"})
+    with primary.client() as c, start_limited(start, "allkeys-lru").client() as replica:
+        assert replica("REPLICAOF", "127.0.0.1", primary.port) == "OK"
+        keel.wait_for(lambda: keel.info_of(replica, "replication")["master_link_status"] == "up", 60)
+        tiers.write(c, NUMBERS)
+        assert c("WAIT", 1, 0) == 1
+        assert replica("REPLICAOF", "NO", "ONE") == c("CONFIG", "SET", "import-mode", "no") == "OK"
+        check_fits(replica, len(NUMBERS))
+        check_fits(c, len(NUMBERS))
+
+
+def test_a_namespace_cools_once_its_last_key_with_a_ttl_is_evicted(start):
+    with start_limited(start, "volatile-lru").client() as c:
+        assert c("SETEX", "{move}volatile", 9999, 1) == "OK"
+        tiers.write(c, NUMBERS)
+        assert (c("DBSIZE"), stat(c, "evicted_keys")) == (len(NUMBERS), 1)
+
+
+def test_a_cache_evicts_after_a_load_if_its_values_do_not_compress(start):
+    server = start_with_cold_namespace(start, "allkeys-lru", {}, tiers.noise)
+    server.args += ["--tier-mode", "compress"]
+    with server.restart().client() as c:
+        assert c("SET", "{move}new", 1) == "OK"
         assert stat(c, "evicted_keys") > 0 and stat(c, "tier_cooled_values") > 0
 
 
@@ -105,7 +149,7 @@ def test_writes_are_refused_once_the_tier_is_full(start):
 
 
 @pytest.mark.parametrize("policy, config, fault", [("noeviction", {}, ["FAIL-WRITES", 0, tiers.ALL_CALLS]),
-                                                   ("allkeys-lru", {"tier-timeout": 200}, ["WRITE-DELAY", 600_000])],
+                                                   ("volatile-lru", {"tier-timeout": 200}, ["WRITE-DELAY", 600_000])],
                          ids=["failing", "hung"])
 def test_writes_are_refused_until_the_disk_recovers(start, policy, config, fault):
     with start_limited(start, policy, config).client() as c:
@@ -113,3 +157,13 @@ def test_writes_are_refused_until_the_disk_recovers(start, policy, config, fault
             accepted = tiers.write_until_oom(c)
         keel.wait_for(lambda: c("SET", "{move}new", 1) == "OK", 60)
         check_fits(c, len(accepted))
+
+
+def test_a_cache_keeps_its_loaded_keys_while_the_disk_hangs(start):
+    with start_limited(start, "allkeys-lru", {"tier-timeout": 200, "import-mode": "yes"}).client() as c:
+        tiers.write(c, NUMBERS)
+        with tiers.fault(c, "WRITE-DELAY", 600_000):
+            tiers.configure(c, "import-mode", "no")
+            assert c("SET", "{move}new", 1).code == "OOM"
+        keel.wait_for(lambda: c("SET", "{move}new", 1) == "OK", 60)
+        check_fits(c, len(NUMBERS))

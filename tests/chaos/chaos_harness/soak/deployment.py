@@ -48,7 +48,6 @@ CLUSTER_SETTINGS = [
     "cluster-enabled yes", "tls-cluster yes", "consistency-voters 3", "masteruser replica", f"masterauth {config.PASSWORD}",
     "repl-backlog-size 16mb",  # a minute of writes, as continuous-backup.md requires
     "namespace cache cache: maxmemory 8mb policy allkeys-lru",
-    "tier-max-value 100kb",  # images go to the tier, but the cache's pages do not, so that it evicts
     "namespace orders order: consistency strong ordered yes feed changes feed-group billing feed-values 4kb",
     *(f"namespace {prefix} {prefix}: consistency quorum" for prefix in ("image", "sess", "bull", "user", "page")),
     "consistency-user product quorum", "consistency-user sales quorum",  # a namespace's level does not apply to queries
