@@ -68,6 +68,7 @@ bool InboundLink::merge_next(Site& site, SharedData& data) {
     const Result<Receiver::Step> step =
         receiver_->step(site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms},
                         [&data](Bytes key) { return data.prepare(key); });
+    data.flush();
     if (!step) {
         fail(primary_, LinkState::stopped, step.error().text());
         return false;

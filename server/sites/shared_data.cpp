@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/shared_data.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <cstdlib>
 
 #include "conf/settings/memory.h"
@@ -106,29 +108,59 @@ const Entry* SharedData::entry_of_type(const CellRef& cell) {
     return nullptr;
 }
 
+void SharedData::add_to_batch(Bytes command, const CellRef& cell, std::initializer_list<Bytes> arguments) {
+    if (command != batch_.command || cell.key != batch_.key) {
+        flush();
+        entry_of_type(cell);
+        batch_.command = command;
+        batch_.key = cell.key;
+    }
+    for (const Bytes argument : arguments) {
+        batch_.arguments += argument;
+        batch_.sizes.push_back(argument.size());
+    }
+}
+
+void SharedData::flush() {
+    constexpr std::size_t kMaxIdleSizes = 1024;
+    if (batch_.command.empty()) return;
+    absl::InlinedVector<Bytes, 16> arguments{std::exchange(batch_.command, {}), batch_.key};
+    Bytes rest = batch_.arguments;
+    for (const std::size_t size : batch_.sizes) {
+        arguments.push_back(rest.substr(0, size));
+        rest.remove_prefix(size);
+    }
+    if (const Status status = run(arguments); !status) stop_after_failed_merge(batch_.key, status.error());
+    if (const auto expiry_ms = std::exchange(batch_.expiry_ms, std::nullopt)) write_expiry(batch_.key, *expiry_ms);
+    clear_buffer(batch_.key);
+    clear_buffer(batch_.arguments);
+    batch_.sizes.clear();
+    if (batch_.sizes.capacity() > kMaxIdleSizes) std::vector<std::size_t>{}.swap(batch_.sizes);
+}
+
 UnixMs SharedData::expiry_of(Bytes key) const {
+    KEEL_CHECK(batch_.command.empty());  // a merge reads TTLs before its first change
     const Entry* const entry = stored_entry(deps_.keyspace, key);
     return entry == nullptr ? kNoExpiry : entry->deadline();
 }
 
 void SharedData::put(const CellRef& cell, Bytes value, std::optional<UnixMs> expiry_ms) {
     if (cell.type == CellType::string) {
+        flush();
         if (!expiry_ms) return must_run({"SET", cell.key, value, "KEEPTTL"});
         if (*expiry_ms > 0) return must_run({"SET", cell.key, value, "PXAT", integer_text(*expiry_ms)});
         must_run({"SET", cell.key, value});
         if (*expiry_ms == kNoExpiry) return;
     } else {
-        entry_of_type(cell);
-        if (cell.type == CellType::hash) must_run({"HSET", cell.key, cell.name, value});
-        if (cell.type == CellType::set) must_run({"SADD", cell.key, cell.name});
-        if (cell.type == CellType::zset) must_run({"ZADD", cell.key, value, cell.name});
+        if (cell.type == CellType::hash) add_to_batch("HSET", cell, {cell.name, value});
+        if (cell.type == CellType::set) add_to_batch("SADD", cell, {cell.name});
+        if (cell.type == CellType::zset) add_to_batch("ZADD", cell, {value, cell.name});
     }
     if (expiry_ms) set_expiry(cell.key, *expiry_ms);
 }
 
 void SharedData::remove(const CellRef& cell) {
-    if (entry_of_type(cell) != nullptr)
-        must_run({kRemovalCommands[static_cast<std::size_t>(cell.type)], cell.key, cell.name});
+    add_to_batch(kRemovalCommands[static_cast<std::size_t>(cell.type)], cell, {cell.name});
 }
 
 // The cell holds one.
@@ -142,6 +174,7 @@ std::int64_t SharedData::read_integer(const CellRef& cell) const {
 }
 
 void SharedData::add(const CellRef& cell, std::int64_t delta, UnixMs expiry_ms) {
+    flush();
     entry_of_type(cell);
     const std::string by = integer_text(delta);
     const Status status = cell.type == CellType::string ? run(std::array<Bytes, 3>{"INCRBY", cell.key, by})
@@ -154,6 +187,7 @@ void SharedData::add(const CellRef& cell, std::int64_t delta, UnixMs expiry_ms) 
 }
 
 void SharedData::erase(Bytes key, bool has_expired) {
+    flush();
     const Entry* const entry = stored_entry(deps_.keyspace, key);
     if (entry == nullptr) return;
     if (!has_expired || !entry->has_deadline()) return must_run({"UNLINK", key});
@@ -162,6 +196,15 @@ void SharedData::erase(Bytes key, bool has_expired) {
 }
 
 void SharedData::set_expiry(Bytes key, UnixMs expiry_ms) {
+    if (!batch_.command.empty() && key == batch_.key) {
+        batch_.expiry_ms = expiry_ms;
+        return;
+    }
+    flush();
+    write_expiry(key, expiry_ms);
+}
+
+void SharedData::write_expiry(Bytes key, UnixMs expiry_ms) {
     const Entry* const entry = stored_entry(deps_.keyspace, key);
     if (entry == nullptr || entry->deadline() == expiry_ms) return;
     if (expiry_ms == kNoExpiry) return must_run({"PERSIST", key});
@@ -170,6 +213,7 @@ void SharedData::set_expiry(Bytes key, UnixMs expiry_ms) {
 
 void SharedData::retain(Bytes key, CellType type, absl::FunctionRef<bool(Bytes name)> keeps) {
     constexpr std::size_t kMaxArguments = 1024;
+    flush();
     const Entry* const entry = entry_of_type({key, type});
     if (entry == nullptr) return;
     std::vector<std::string> removed;

@@ -64,6 +64,8 @@ Status WriteRecorder::run(Context& cx, const Session& session, const Call& call,
     if (call.command->is(Flag::admin) && client_ == &session) commit();  // invariant 1
     if (call.command->is(Flag::runs_script)) script_ = {&call, session.db_index};
     const MergeRule& rule = rules_.of(*call.command);
+    may_divide_ = is_request && rule.merge >= Merge::remove_by_rank;
+    removal_count_ = 0;
     Status status = session.db_index != 0         ? handler()
                     : rule.merge > Merge::nothing ? run_write(rule, call, handler)
                                                   : run_other(cx, call, handler);
@@ -177,8 +179,11 @@ Change WriteRecorder::change_of(const Write& write, Op op) {
             .sets_expiry = write.has_created};
 }
 
+// Another site merges a record in one step. If that outlasts its election timeout, each new primary starts it again.
 void WriteRecorder::record_removal(const Write& write, Bytes member) {
+    constexpr std::size_t kMaxRemovalsPerRecord = 10'000;
     record({.op = Op::remove, .type = write.rule.type, .key = write.arguments[1], .cell = member});
+    if (may_divide_ && ++removal_count_ % kMaxRemovalsPerRecord == 0) site_->commit();
 }
 
 void WriteRecorder::record_write(const Write& write) {

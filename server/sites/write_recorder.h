@@ -3,8 +3,8 @@
 // Surrounds each handler on a server with shared keys, and turns what it did to them into the changes of a record.
 //
 // Invariants:
-//   1. A request, also EXEC or a script, gives at most one record. Only an administrative command inside it, which may save
-//      or replace the data, ends the record early.
+//   1. A request, also EXEC or a script, gives at most one record. An administrative command inside it, which may save
+//      or replace the data, ends the record early. A large range removal or pop outside of those gives several.
 //   2. An expired shared key is removed before a command that can create it. Any other command misses it and records
 //      nothing, because another site may have extended its TTL.
 //   3. An unconditional write is recorded even if it changes nothing here, since it can win over one that has yet to arrive.
@@ -65,6 +65,8 @@ class WriteRecorder {
     const MergeRules& rules_;
     const Session* client_ = nullptr;  // of the running request
     RunningScript script_;
+    bool may_divide_ = false;        // the running command may give several records
+    std::size_t removal_count_ = 0;  // of the running command
     KeyList keys_;
 };
 

@@ -56,6 +56,19 @@ def test_feeds_and_key_ranges(group):
     us.run("NAMESPACE REMOVE x; DEL changes")
 
 
+def test_a_command_with_several_members_has_the_same_feed_entries_at_both_sites(group):
+    eu, _ = group
+    for site in group:
+        site.run("NAMESPACE ADD x s: feed changes feed-values 1kb")
+    eu.run("HSET s:h a 9 b 0 c 0; EXPIRE s:h 9999; HSET s:h a 0 b 9; HDEL s:h a b; SADD s:s a b c; SREM s:s a b;"
+           "ZADD s:z 1 a 2 b 3 a 4 c; ZREM s:z b c;"
+           "MULTI; HSET s:t a 1 b 1; HINCRBY s:t a 1; HDEL s:t a b; SADD s:t a b; EXPIRE s:t 9999; SADD s:s d e;"
+           "DEL s:s; SADD s:s f g; PERSIST s:t; HSET s:h d 1 e 1; SET s:h text; EXEC")
+    group.converge()
+    written, merged = (site.run("XRANGE changes - +; NAMESPACE REMOVE x; DEL changes")[0] for site in group)
+    assert written and [fields for _, fields in merged] == [fields for _, fields in written]
+
+
 def test_a_merge_wakes_the_consumer_of_a_feed(group):
     eu, us = group
     us.run("NAMESPACE ADD x s: feed changes")
@@ -81,7 +94,7 @@ def test_notifications(group):
     with us.server.client() as c:
         c("SUBSCRIBE", "__keyspace@0__:s:k")
         eu.run("SADD s:k a b; SREM s:k a; PEXPIRE s:k 1")
-        assert [c.read()[2] for _ in range(5)] == [b"sadd", b"sadd", b"srem", b"expire", b"expired"]
+        assert [c.read()[2] for _ in range(4)] == [b"sadd", b"srem", b"expire", b"expired"]
 
 
 def test_watch(group):
@@ -118,11 +131,18 @@ def test_writes_of_an_import_source_to_expired_keys(group):
     assert [stored.value for stored in group.converge().values()] == [b"6"] * 4
 
 
-def test_large_range_removals(group):
-    eu, _ = group
+@pytest.mark.parametrize("commands, steps", [("%s", 3), ("MULTI; %s; EXEC", 1)], ids=["alone", "transaction"])
+def test_a_large_range_removal_is_merged_in_steps_unless_it_is_in_a_transaction(group, commands, steps):
+    eu, us = group
     eu("ZADD", "s:z", *(i // 2 for i in range(60_000)))
-    assert eu("ZREMRANGEBYRANK", "s:z", 1, -2) == 29_998
+    wait_for(lambda: us("ZCARD", "s:z") == 30_000)
+    us.run("NAMESPACE ADD x s: feed changes")
+    assert eu.run(commands % "ZREMRANGEBYRANK s:z 1 -2")[-1] in (29_998, [29_998])
     assert set(group.converge()[b"s:z"].value) == {b"0", b"29999"}
+    assert us.run("XLEN changes; NAMESPACE REMOVE x; DEL changes")[0] == steps
+    for site in group:
+        site.run("DEBUG LOADAOF")
+    assert len(group.converge()[b"s:z"].value) == 2
 
 
 def test_renamed_commands(start):
