@@ -40,7 +40,9 @@ async function work(job) {
 }
 
 function startQueues() {
-    const connection = new Cluster(hosts.map(host => ({host, port})), {redisOptions: {username: "bull", password, tls}});
+    // After a failed ready check, ioredis never settles connect(), and a worker that awaits it hangs (docs/guides/cluster.md).
+    const connection = new Cluster(hosts.map(host => ({host, port})),
+                                   {enableReadyCheck: false, redisOptions: {username: "bull", password, tls}});
     connection.setMaxListeners(0).on("error", log);
     for (const name of queueNames) {
         queues[name] = new Queue(name, {connection, streams: {events: {maxLen: 100}}}).on("error", log);
