@@ -3,7 +3,6 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <span>
 
 #include "datatypes/core/rdb_tags.h"
@@ -18,11 +17,6 @@
 namespace keel {
 
 namespace {
-
-// Before PSYNC, the capability may still arrive.
-bool has_older_voter_handshake(const repl::Replica* replica) {
-    return !replica->supports_search && !replica->voter.empty() && replica->state != repl::Replica::State::greeting;
-}
 
 bool is_newer_payload(Bytes payload) {
     if (payload.starts_with(static_cast<char>(RdbTag::array))) return true;
@@ -56,29 +50,41 @@ bool needs_upgraded_voters(const Call& call) {
 
 }  // namespace
 
-bool may_have_older_voter(const Replicator& replicator) {
-    const repl::Node& node = replicator.node();
-    return node.voters().active() && std::ranges::any_of(node.replicas().all(), has_older_voter_handshake);
+void OlderVoters::note_release(const std::string& voter, bool is_older) {
+    if (is_older)
+        epochs_[voter] = node_.voters().record().epoch;
+    else
+        epochs_.erase(voter);
 }
 
-const repl::Replica* find_older_voter(const Replicator& replicator) {
-    const repl::Node& node = replicator.node();
-    if (node.follows() || !node.voters().active()) return nullptr;
-    for (const repl::Replica* const replica : node.replicas().all()) {
-        if (has_older_voter_handshake(replica) && node.voters().record().voters.find(replica->voter) != nullptr)
-            return replica;
+void OlderVoters::read_handshakes() {
+    const repl::VoterGroup& group = node_.voters();
+    if (node_.follows()) return;
+    // A voter's newest connection comes last. Before PSYNC, the capability may still arrive.
+    for (const repl::Replica* const replica : node_.replicas().all()) {
+        if (replica->state != repl::Replica::State::greeting && group.record().voters.find(replica->voter) != nullptr)
+            note_release(replica->voter, !replica->supports_search);
+    }
+    std::erase_if(epochs_, [&group](const auto& entry) { return entry.second < group.acks().epoch(); });
+}
+
+const repl::Voter* OlderVoters::find() const {
+    if (node_.follows()) return nullptr;
+    for (const auto& [id, epoch] : epochs_) {
+        const repl::Voter* const voter = node_.voters().record().voters.find(id);
+        if (voter != nullptr && epoch >= node_.voters().acks().epoch()) return voter;
     }
     return nullptr;
 }
 
 Status check_older_voters(const Replicator& replicator, Footprint& footprint) {
-    const repl::Replica* const voter = find_older_voter(replicator);
+    const repl::Voter* const voter = replicator.older_voter();
     if (voter == nullptr) return {};
     for (const Footprint::Step& step : footprint.steps()) {
         if (!needs_upgraded_voters(*step.call)) continue;
         return Error{
-            fmt::format("ERR Upgrade all voters first: {} runs keel 0.1.0, which cannot apply this '{}' command",
-                        voter->name(), step.call->command->name())};
+            fmt::format("ERR Upgrade all voters first: {}:{} runs keel 0.1.0, which cannot apply this '{}' command",
+                        voter->address.host, voter->address.port, step.call->command->name())};
     }
     return {};
 }

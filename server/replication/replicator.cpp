@@ -107,7 +107,7 @@ Status Replicator::begin() {
     const bool leads = settings.primary_host.empty();
     KEEL_TRY(parts.deps.settings_exchange.begin());
     KEEL_TRY(parts.voters.join(parts.loaded.place));
-    check_activity();
+    parts_->check_activity();
     if (auto place = std::exchange(parts.loaded.place, std::nullopt)) {
         // A voter logs and acknowledges a queued command before it runs.
         if (parts.node.voters().has_list() && parts.deps.append_log.figures().failed_commands > 0)
@@ -212,17 +212,19 @@ void Replicator::Parts::on_became_primary() {
     owner.look_at_settings();
 }
 
-void Replicator::check_activity() {
-    KEEL_CHECK(role_.is_replica || !asks_again_);
-    active_ = role_.is_replica || parts_->needs_stream || !parts_->sessions.empty() || parts_->node.voters().active();
+void Replicator::Parts::check_activity() {
+    KEEL_CHECK(owner.role_.is_replica || !owner.asks_again_);
+    owner.active_ = owner.role_.is_replica || needs_stream || !sessions.empty() || node.voters().active();
 }
 
 void Replicator::look_at_settings() {
-    check_activity();
+    parts_->check_activity();
     const Replication& settings = parts_->deps.settings.replication;
     restricts_ = role_.is_replica || settings.min_replicas_to_write > 0 || settings.min_sentinels_to_write > 0 ||
-                 parts_->node.voters().lacks_majority() || may_have_older_voter(*this);
+                 parts_->node.voters().lacks_majority() || !parts_->voters.older().empty();
 }
+
+const repl::Voter* Replicator::older_voter() const { return parts_->voters.older().find(); }
 
 namespace {
 
@@ -332,7 +334,7 @@ int Replicator::relayed_db() const { return parts_->node.relayed_db(); }
 
 Status Replicator::configure(Session& session, Bytes name, Bytes value) {
     repl::Replica& replica = parts_->sessions.replica_of(session);
-    check_activity();
+    parts_->check_activity();
     return parts_->node.replicas().configure(replica, name, value);
 }
 
@@ -346,7 +348,7 @@ void Replicator::on_ack(Session& session, const repl::Ack& ack) {
 
 void Replicator::sync(Session& session, const std::string& id, std::uint64_t offset, bool plain) {
     repl::Replica& replica = parts_->sessions.replica_of(session);
-    check_activity();
+    parts_->check_activity();
     replica.wants_no_reply = plain;
     if (replica.state != repl::Replica::State::greeting) return;  // it is one already
     parts_->deps.stream.hand_over();
@@ -355,11 +357,12 @@ void Replicator::sync(Session& session, const std::string& id, std::uint64_t off
         return;
     }
     session.client_class = ClientClass::replica;
-    if (may_have_older_voter(*this)) look_at_settings();
+    parts_->voters.older().read_handshakes();
+    if (!parts_->voters.older().empty()) restricts_ = true;
 }
 
 void Replicator::forget(const Session& session) {
-    if (parts_->sessions.remove(session)) check_activity();
+    if (parts_->sessions.remove(session)) parts_->check_activity();
 }
 
 bool Replicator::Parts::begin_snapshot(const repl::SnapshotRequest& wish) {
@@ -390,7 +393,7 @@ Status Replicator::look_at_voters() {
     const bool was_candidate = asks_again_ || node().voters().election().is_candidate();
     if (wanted) {
         KEEL_TRY(parts_->voters.join(place()));
-        check_activity();
+        parts_->check_activity();
     } else {
         parts_->voters.leave();
         look_at_settings();
@@ -453,7 +456,10 @@ bool Replicator::work() {
     Parts& parts = *parts_;
     parts.primary.free_closed_links();
     bool more = parts.sender.pump(parts.node.replicas());
-    if (parts.node.voters().active()) parts.voters.work();
+    if (parts.node.voters().active()) {
+        parts.voters.work();
+        if (!parts.voters.older().empty()) restricts_ = true;  // a vote can arrive after the election
+    }
     if (!role_.is_replica) return more;
     // The primary's commands go into the AOF as they are applied. This replica's own writes must be there first.
     parts.deps.stream.hand_over();

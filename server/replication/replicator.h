@@ -39,6 +39,7 @@ class StreamApplier;
 namespace repl {
 struct Ack;
 class Node;
+struct Voter;
 }  // namespace repl
 
 class Replicator final : public ReplicationHooks {
@@ -103,6 +104,8 @@ class Replicator final : public ReplicationHooks {
     [[nodiscard]] const ErrorText* refusal_of_reads() const;
     // The REDIRECT error that names the primary, for a client with CLIENT CAPA redirect on a standalone replica.
     [[nodiscard]] std::optional<Error> redirect_for(const Session& session) const;
+    // OlderVoters::find()
+    [[nodiscard]] const repl::Voter* older_voter() const;
     // Whether any of the refusals above can apply: false for most servers.
     [[nodiscard]] bool restricts() const { return restricts_; }
 
@@ -165,7 +168,6 @@ class Replicator final : public ReplicationHooks {
 
   private:
     struct Parts;
-    void check_activity();
 
     Role& role_;
     std::unique_ptr<Parts> parts_;

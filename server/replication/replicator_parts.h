@@ -54,6 +54,9 @@ struct Replicator::Parts final : repl::Node::Host {
           node(*this, applier, {.node = the_deps.run_id, .version = kReadableVersion}, the_deps.settings,
                the_deps.clock, the_deps.random) {}
 
+    // Updates Replicator::active().
+    void check_activity();
+
     // ---- repl::Node::Host: the link to the primary
 
     void connect(const repl::Address& address) override { primary.connect(address); }
@@ -97,7 +100,7 @@ struct Replicator::Parts final : repl::Node::Host {
     void need_stream(bool needed) override {
         needs_stream = needed;
         owner.role_.feeds_replicas = needed && !node.follows();
-        owner.check_activity();
+        check_activity();
         deps.stream.set_time_records(needed ? &node.replicas().time_records() : nullptr);
         deps.stream.look_for_readers();
     }

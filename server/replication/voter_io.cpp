@@ -28,7 +28,8 @@ VoterIo::VoterIo(const ReplicationDependencies& deps, repl::Node& node, FileSyst
     : deps_(deps),
       node_(node),
       file_(deps.poller, deps.clock, files, [this](const Status& saved) { node_.voters().on_saved(saved); }),
-      links_(deps.dialer, deps.settings.replication) {}
+      links_(deps.dialer, deps.settings.replication),
+      older_(node) {}
 
 Status VoterIo::check_setting() const {
     const Replication& settings = deps_.settings.replication;
@@ -55,6 +56,7 @@ Status VoterIo::join(const std::optional<repl::Place>& loaded) {
 
 void VoterIo::leave() {
     node_.voters().stop();
+    older_.clear();
     file_.remove();
 }
 
@@ -63,6 +65,7 @@ Status VoterIo::reset_identity() {
     record.id = secret_hex(40);
     KEEL_TRY(file_.save_now(record.text()));
     node_.voters().leave(std::move(record));
+    older_.clear();
     return {};
 }
 
@@ -83,16 +86,20 @@ void VoterIo::on_vote_message(Session& session, Bytes question) {
     node_.voters().on_vote_message(question, from, [this, id = session.id](const std::string& line) {
         Session* const asker = deps_.clients.find(id);
         if (asker == nullptr || asker->closing) return;
+        if (line.find("+PROMISE ") != std::string::npos) asker->output.append(std::string{kVoteCapability} + "\r\n");
         asker->output.append(line + "\r\n");
         deps_.clients.wrote_to(*asker);
     });
 }
 
 void VoterIo::work() {
-    links_.read_answers(node_.voters());
+    links_.read_answers(node_.voters(), older_);
     node_.voters().election().tick();
 }
 
-void VoterIo::cron() { links_.close_idle(deps_.clock.steady_us()); }
+void VoterIo::cron() {
+    links_.close_idle(deps_.clock.steady_us());
+    older_.read_handshakes();
+}
 
 }  // namespace keel

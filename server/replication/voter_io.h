@@ -8,6 +8,7 @@
 
 #include "replication/node.h"
 #include "server/replication/dependencies.h"
+#include "server/replication/older_voters.h"
 #include "server/replication/voter_file.h"
 #include "server/replication/voter_links.h"
 #include "server/session/session.h"
@@ -36,12 +37,14 @@ class VoterIo {
     // Once per event-loop iteration.
     void work();
     void cron();
+    [[nodiscard]] OlderVoters& older() { return older_; }
 
   private:
     const ReplicationDependencies& deps_;
     repl::Node& node_;
     VoterFile file_;
     VoterLinks links_;
+    OlderVoters older_;
 };
 
 }  // namespace keel

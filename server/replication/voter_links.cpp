@@ -11,6 +11,7 @@
 #include "protocol/resp/request_writer.h"
 #include "replication/voter_group.h"
 #include "server/net/dialer.h"
+#include "server/replication/older_voters.h"
 
 namespace keel {
 
@@ -43,7 +44,7 @@ void VoterLinks::ask(const repl::Voter& voter, const std::string& question, std:
     connection.link->send(std::move(out));
 }
 
-void VoterLinks::read_answers(repl::VoterGroup& group) {
+void VoterLinks::read_answers(repl::VoterGroup& group, OlderVoters& older) {
     std::vector<std::pair<std::string, std::string>> answers;  // an answer may lead to new questions
     for (auto& [id, connection] : connections_) {
         while (connection.link != nullptr) {
@@ -57,7 +58,10 @@ void VoterLinks::read_answers(repl::VoterGroup& group) {
                 if (line.starts_with('-'))
                     log_warning("Voter {}:{} refuses `masterauth`: {}", connection.address.host,
                                 connection.address.port, line);
+            } else if (line == kVoteCapability) {
+                connection.has_capability = true;
             } else {
+                if (line.starts_with("+PROMISE ")) older.note_release(id, !connection.has_capability);
                 const bool continues =
                     line.starts_with("+SYNCED") || line.starts_with("+VOTERS") || line.starts_with("+FILE");
                 if (!continues) connection.unanswered = std::max(connection.unanswered - 1, 0);

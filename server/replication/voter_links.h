@@ -18,6 +18,7 @@
 namespace keel {
 
 class Dialer;
+class OlderVoters;
 class OutgoingLink;
 struct Replication;
 namespace repl {
@@ -33,7 +34,7 @@ class VoterLinks {
 
     void ask(const repl::Voter& voter, const std::string& question, std::int64_t now_us);
     // Once a turn: passes answers on.
-    void read_answers(repl::VoterGroup& group);
+    void read_answers(repl::VoterGroup& group, OlderVoters& older);
     // Several times a second.
     void close_idle(std::int64_t now_us);
 
@@ -44,6 +45,7 @@ class VoterLinks {
         int skipped = 0;  // replies that are no answers, and have still to come
         int unanswered = 0;
         std::int64_t asked_us = 0;
+        bool has_capability = false;  // it has sent kVoteCapability
     };
 
     Dialer& dialer_;

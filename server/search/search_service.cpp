@@ -19,7 +19,6 @@
 #include "server/memory/limit.h"
 #include "server/metrics/metric_sink.h"
 #include "server/replication/dependencies.h"
-#include "server/replication/older_voters.h"
 #include "server/replication/replicator.h"
 #include "server/search/definition_sync.h"
 #include "server/session/pause.h"
@@ -131,7 +130,7 @@ bool SearchService::may_delete() const {
 }
 
 bool SearchService::may_write() const {
-    if (deps_.role.is_replica || deps_.pause.active() || find_older_voter(deps_.replicator) != nullptr) return false;
+    if (deps_.role.is_replica || deps_.pause.active() || deps_.replicator.older_voter() != nullptr) return false;
     return deps_.append_log.refusal() == nullptr &&
            (!deps_.replicator.restricts() || deps_.replicator.refusal_of_writes() == nullptr);
 }

@@ -4,9 +4,9 @@ import contextlib
 
 import pytest
 
-from group import linked, primary, replica_of
+from group import linked, primary, replica_of, replication, together
 from keel import keel_only, wait_for
-from levels import PATIENT, call, code, wait_until_ready
+from levels import PATIENT, call, code, wait_until_ready, without_quorum_check
 from proxy import Proxy
 from resp import Error
 
@@ -64,8 +64,12 @@ def test_new_writes_need_all_voters_upgraded(start):
             assert "payload" in str(c("RESTORE", "restored", 0, truncated))
         assert c("CONSISTENCY", "QUORUM", "DEL", "raw", "daily") == 2
 
+        proxy.disconnect()
+        wait_for(lambda: replication(first)["connected_slaves"] == "1")
+        assert is_refused(c(*writes[0]))
+
         proxy.is_upgraded = True
-        assert call(older, "CLIENT", "KILL", "TYPE", "master") == 1
+        proxy.reconnect()
         wait_for(lambda: c("ARSET", "probe", 1, "a") == 1, 30)
         linked(older)
         run_all(c, SERIES + NEW_WRITES)
@@ -78,3 +82,31 @@ def test_an_older_replica_without_a_vote_restricts_nothing(start, voters):
     with contextlib.closing(OlderHandshake(first.port)) as proxy, first.client() as c:
         linked(replica_of(start, proxy, {**VOTERS, "consistency-voters": voters}))
         run_all(c, SERIES + NEW_WRITES)
+
+
+def elect_without_replicas(server):
+    """Returns a client of the new primary, which has had no replication handshake and does not notice that."""
+    assert call(server, "ACL", "SETUSER", "default", "-psync", "-sync") == "OK"
+    without_quorum_check(server)
+    assert call(server, "REPLICAOF", "NO", "ONE") == "OK"
+    wait_for(lambda: replication(server)["role"] == "master", 30)
+    return server.client()
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_a_new_primary_learns_the_release_from_a_vote(start, is_upgraded):
+    first = primary(start, VOTERS)
+    second, third = replica_of(start, first, VOTERS), start({**VOTERS, "consistency-voters": 0})
+    with contextlib.closing(OlderHandshake(third.port)) as proxy:
+        proxy.is_upgraded = is_upgraded
+        assert call(third, "CONFIG", "SET", "replica-announce-port", proxy.port, "consistency-voters", 3) == "OK"
+        assert call(third, "REPLICAOF", "127.0.0.1", first.port) == "OK"
+        wait_until_ready([first, second, third])
+        # Without its cron, the candidate could not fetch from another voter.
+        without_quorum_check(first)
+        together(first, second, third)
+        first.kill(), first.wait_exit()
+        with elect_without_replicas(second) as c:
+            assert c("SET", "key", 1) == "OK"
+            reply = c("ARSET", "array", 1, "a")
+        assert reply == 1 if is_upgraded else is_refused(reply)
