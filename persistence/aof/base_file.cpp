@@ -85,15 +85,20 @@ Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, 
     const std::vector<LogFile>& later = manifest.incremental();
     if (!base->name.ends_with(".base.rdb") && (base->seq == 1 || later.size() > 1)) return {};
     const std::string directory = folder_of(manifest_path);
-    const std::string path = join_path(directory, base->name);
-    if (files.underlying().size(path).value_or(1) != 0) return {};
-    // keel also adds its checksum when it updates the manifest of another server.
-    if (!later.empty() && is_begun_by_other_server(files, join_path(directory, later.front().name))) return {};
+    if (!may_have_emptied_base(files, directory, manifest)) return {};
     return Error{fmt::format(
         "The AOF base file {} is empty, so the data from before the last rewrite is missing. Restore the file. On a "
         "replica, you can move the AOF directory away instead. To load only the later writes, delete the line "
         "#KEEL-MANIFEST from {}",
-        path, manifest_path)};
+        join_path(directory, base->name), manifest_path)};
+}
+
+bool may_have_emptied_base(FileSystem& files, const std::string& directory, const Manifest& manifest) {
+    const std::optional<LogFile>& base = manifest.base();
+    if (!base || files.underlying().size(join_path(directory, base->name)).value_or(1) != 0) return false;
+    // The manifest's checksum is no evidence: keel also adds it when it updates the manifest of another server.
+    const std::vector<LogFile>& later = manifest.incremental();
+    return later.empty() || !is_begun_by_other_server(files, join_path(directory, later.front().name));
 }
 
 bool is_empty_rdb_base(FileSystem& files, const std::string& path) {

@@ -19,6 +19,7 @@
 #include "cluster/atomic/ledger.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/process.h"
+#include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/aof/base_file.h"
@@ -57,6 +58,20 @@ void leave_stale_file(aof::Log& log, aof::Helper& helper, std::int64_t now_ms) {
     };
     warn_of_failure(log.begin_segment(now_ms, warn_of_failure));
     helper.drain();
+}
+
+// With the offset of data that it lacks, a replica would never get that data, and a voter could win an election. A primary
+// without voters keeps its offset, because a full resynchronization would delete the data on its replicas too.
+void discard_doubtful_offset(const StorageDependencies& deps, const aof::Folder& folder,
+                             const aof::Manifest& manifest) {
+    const Replication& settings = deps.settings.replication;
+    if (settings.consistency_voters == 0 && settings.primary_host.empty()) return;
+    if (!aof::may_have_emptied_base(folder.files(), folder.path(), manifest)) return;
+    log_warning(
+        "The AOF base file in {} is empty, so data may be missing: discarding the replication offset. If another "
+        "server has the data, do not promote this one before its full resynchronization",
+        folder.path());
+    deps.replication.forget_loaded();
 }
 
 }  // namespace
@@ -111,6 +126,7 @@ Status AppendLog::load() {
         static_cast<void>(manifest.forget_snapshots());
         if (const Status saved = log.folder().forget_snapshots(); !saved) log_warning("{}", saved.error().text());
     }
+    discard_doubtful_offset(deps_, log.folder(), manifest);
     KEEL_TRY(go_on(std::move(manifest), chain));
     leave_stale_file(log, parts_->helper, deps_.clock.wall_ms());
     log_notice("DB loaded from append only file: {:.3f} seconds",

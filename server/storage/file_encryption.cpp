@@ -63,6 +63,16 @@ bool lacks_key_of(const encryption::KeyRing& ring, const DataFile& file) {
     return file.key && ring.find(*file.key) == nullptr;
 }
 
+// An empty incremental file looks the same after an interrupted copy as after a crash with no write since the last
+// rewrite. An interrupted conversion, which must resume, has added a second file or has replaced the base.
+bool may_have_emptied_file(const aof::Folder& folder, const aof::Manifest& manifest) {
+    if (!manifest.sealed() || !manifest.base()) return false;  // Redis leaves empty files at a clean shutdown too
+    if (aof::may_have_emptied_base(data_files(), folder.path(), manifest)) return true;
+    const std::vector<aof::LogFile>& later = manifest.incremental();
+    return later.size() == 1 && system_files().size(folder.path_of(later.front().name)).value_or(1) == 0 &&
+           is_stale_at_startup(folder.path_of(manifest.base()->name));
+}
+
 void warn_of_exposed_key_file(const Process& settings) {
     const std::string& path = settings.encryption_key_file;
     if (struct stat status{}; ::stat(path.c_str(), &status) == 0 && (status.st_mode & S_IROTH) != 0)
@@ -127,8 +137,14 @@ Status FileEncryption::start() {
     if (!conversion_) return {};
     conversion_->is_from_startup = true;
     const DataPaths data = paths();
-    if (const auto manifest = data.aof.load(); data.is_aof_enabled && manifest && manifest->base())
-        started_with_empty_base_ = aof::is_empty_rdb_base(data_files(), data.aof.path_of(manifest->base()->name));
+    const auto manifest = data.aof.load();
+    if (!data.is_aof_enabled || !manifest || !manifest->base()) return {};
+    started_with_empty_base_ = aof::is_empty_rdb_base(data_files(), data.aof.path_of(manifest->base()->name));
+    started_with_empty_file_ = may_have_emptied_file(data.aof, *manifest);
+    if (started_with_empty_file_ && version_of(deps_.snapshots.path())) {
+        log_warning("The AOF in {} has an empty file. If data is missing, copy {} before the next save replaces it",
+                    data.aof.path(), deps_.snapshots.path());
+    }
     return {};
 }
 
@@ -257,6 +273,7 @@ bool FileEncryption::is_convertible(const DataFile& file) const {
     if (conversion_->is_from_startup && may_lack_data) return false;
     if (file.use == DataFile::Use::aof) return deps_.append_log.is_enabled();
     if (file.use != DataFile::Use::snapshot || deps_.settings.snapshot.save.empty()) return false;
+    if (conversion_->is_from_startup && started_with_empty_file_) return false;
     // A running save may have replaced the file already. The conversion waits for it, and checks again.
     return has_writer() || version_of(file.path) == own_snapshot();
 }

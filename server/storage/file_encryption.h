@@ -100,7 +100,8 @@ class FileEncryption {
     std::uint64_t generation_ = 0;  // counts changes of the keys, which invalidate a running scan
     std::int64_t next_scan_us_ = 0;
     bool started_with_empty_base_ = false;
-    std::unique_ptr<Background> scanner_;  // null until a key is used
+    bool started_with_empty_file_ = false;  // of the AOF, which may have had the data of the snapshot
+    std::unique_ptr<Background> scanner_;   // null until a key is used
 };
 
 }  // namespace keel

@@ -16,6 +16,7 @@ from encryption import (A, B, C, PLANTED, header_key_ids, key_file, key_id, kill
                         set_key_file, settings, wait_for_status)
 from group import call, linked, replica_of, replication, syncs, together
 from keel import both_snapshot_methods, config_get, keel_only, plain_only, wait_for
+from levels import voter_group, wait_until_ready
 from resp import Error, encode
 
 pytestmark = keel_only
@@ -153,6 +154,7 @@ def test_startup_converts_files(saved, keys):
     server = saved("")
     before = digest(server)
     for ring in ([A], [B, A]):
+        assert call(server, "SET", "k", 1) == "OK" and call(server, "DEL", "k") == 1  # the incremental file is not empty
         wait_for_status(restart_with(server, keys(*ring)), "on", ring[0])
         assert header_key_ids(server) == {key_id(ring[0])} and not leaks(server)
     assert digest(restart_with(server, keys(B))) == before
@@ -227,6 +229,45 @@ def test_an_empty_base_is_reported_and_the_snapshot_is_kept(saved, keys, restart
         wait_for_status(crash(server), "stale-files", B, A)
     assert call(server, "SAVE") == "OK"
     assert pathlib.Path(server.file("dump.rdb.unread")).read_bytes() == snapshot
+
+
+@pytest.mark.parametrize("name", ["1.incr.aof", "1.base.aof"])
+def test_startup_does_not_convert_the_snapshot_if_an_aof_file_is_empty(saved, keys, name):
+    server = saved(keys(A), {"aof-use-rdb-preamble": "no"})
+    kill(server)
+    snapshot = pathlib.Path(server.file("dump.rdb"))
+    before = snapshot.read_bytes()
+    os.truncate(server.file(f"{FOLDER}/appendonly.aof.{name}"), 0)
+    restart_with(server, keys(B, A))
+    wait_for(lambda: persistence(server)["encryption_status"] != "converting", 30)
+    assert snapshot.read_bytes() == before and "has an empty file" in server.log()
+    assert set_key_file(server, keys(B, A)) == "OK"
+    wait_for_status(server, "on", B)
+
+
+@pytest.mark.parametrize("index", [0, 1], ids=["primary", "replica"])
+def test_a_voter_with_an_emptied_base_gets_its_data_back(start, index):
+    # Without an offset, a replica cannot rule out that its primary has restarted empty, and would wait for a minute.
+    servers = voter_group(start, {"appendonly": "yes", "aof-use-rdb-preamble": "no", "replica-keep-data-time": 1})
+    server = servers[index]
+    assert call(servers[0], "CONSISTENCY", "STRONG", "SET", "early", 1) == "OK"
+    together(*servers)
+    rewritten(server, index)  # a full sync causes one
+    call(server, "BGREWRITEAOF")
+    rewritten(server, index + 1)
+    # After an unfinished rewrite, the AOF could be an intact one of Redis.
+    assert call(server, "CONFIG", "SET", "rdb-key-save-delay", STALL_US, "save", "") == "OK"
+    last = incremental(server)
+    call(server, "BGREWRITEAOF")
+    wait_for(lambda: incremental(server) != last)
+    assert call(servers[0], "CONSISTENCY", "STRONG", "SET", "late", 1) == "OK"
+    together(*servers)
+    kill(server)
+    for base in pathlib.Path(server.file(FOLDER)).glob("*.base.aof"):
+        os.truncate(base, 0)
+    restart_with(server, "")
+    wait_until_ready(servers)
+    assert [call(one, "MGET", "early", "late") for one in servers] == [[b"1", b"1"]] * 3
 
 
 def test_startup_keeps_an_aof_with_failed_commands(saved, keys):
