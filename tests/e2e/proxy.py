@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A TCP proxy on the loopback interface, for links between servers."""
 import contextlib
+import math
 import select
 import socket
 import threading
@@ -17,6 +18,7 @@ class Proxy:
         self._target = ("127.0.0.1", port)
         self._other_end = {}
         self._is_disconnected = False
+        self._bytes_until_pause = math.inf
         self._stop = False
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
@@ -46,6 +48,10 @@ class Proxy:
             data = source.recv(65536)
             self.flowing.wait()
             if data and not self._is_disconnected:
+                self._bytes_until_pause -= len(data)
+                if self._bytes_until_pause <= 0:
+                    self._bytes_until_pause = math.inf
+                    self.flowing.clear()
                 return self._other_end[source].sendall(self.rewrite(data))
         self._other_end.pop(self._other_end[source]).close()
         self._other_end.pop(source).close()
@@ -53,6 +59,10 @@ class Proxy:
     def rewrite(self, data):
         """For subclasses."""
         return data
+
+    def pause_after(self, size):
+        """Clears `flowing` once this many more bytes have passed. Call it while the proxy is idle."""
+        self._bytes_until_pause = size
 
     def disconnect(self):
         self._is_disconnected = True

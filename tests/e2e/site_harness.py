@@ -224,6 +224,17 @@ class SiteGroup(list):
         finally:
             self.heal()
 
+    @contextlib.contextmanager
+    def stalled_join(self, client, joiner, sponsor):
+        """Sends SITE JOIN on the joiner's `client`. Until the block ends, only the first megabyte of the copy arrives."""
+        self.wait_until_stable(sponsor)  # otherwise the copy begins with the journal
+        proxy, = joiner.proxies[sponsor]
+        proxy.pause_after(1 << 20)
+        client.send("SITE", "JOIN", sponsor.name)
+        wait_for(lambda: not proxy.flowing.is_set() and joiner("DBSIZE") > 0, what="the start of the copy")
+        with self.partitioned(silently=True):
+            yield
+
     def converge(self, *sites):
         """Waits until the sites (by default all) have each other's writes and equal shared keys. Returns contents()."""
         sites = sites or self

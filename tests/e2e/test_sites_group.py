@@ -339,12 +339,15 @@ def test_a_refused_link_command_does_not_lift_the_output_limit(start):
 
 
 def test_a_returning_site_does_not_expire_what_a_third_site_has_extended(start):
-    eu, us, ap = group = form_group(start, 3)
-    group.partition(us)
-    eu.run("HSET s:cart tea 1; EXPIRE s:cart 4")
+    group, clocks = SiteGroup(start), [Clock() for _ in range(3)]
+    eu, us, ap = (group.add(surroundings=[clock]) for clock in clocks)
+    group.form().partition(us)
+    eu.run("HSET s:cart tea 1; EXPIRE s:cart 600")
     group.converge(eu, ap)
     group.partition()
     assert eu("EXPIRE", "s:cart", 3600) == 1
+    for clock in clocks:
+        clock.jump(600)
     wait_for(lambda: ap("EXISTS", "s:cart") == 0)
     next_millisecond()
     us.run("HSET s:cart milk 1")

@@ -98,9 +98,11 @@ def test_a_replica_refuses_prefixes_that_conflict_with_its_settings(start):
     site = start_site(start, "eu", {**QUICK, "shutdown-timeout": 0})
     replica = replica_of(start, site.server, {"namespace": "x local: feed s:feed"})
     together(site.server, replica)
-    site.run("SITE CREATE s:; SET s:k 1")
+    # No resync until the cause is removed: after a second rejection, the replica would back off for 30 s.
+    site.run("ACL SETUSER default -psync -sync; SITE CREATE s:; SET s:k 1")
     replica.wait_log("the feed of namespace 'x' cannot be shared")
     wait_for(lambda: call(replica, "NAMESPACE", "REMOVE", "x") == "OK")
+    site.run("ACL SETUSER default +psync +sync")
     wait_for(lambda: replica.info("sites")["site_state"] == "active")
     together(site.server, replica)
 

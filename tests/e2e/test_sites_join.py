@@ -329,9 +329,7 @@ def test_a_stalled_joiner_delays_neither_writes_nor_snapshots(start):
     wait_for(lambda: eu.server.info("persistence")["aof_rewrite_in_progress"] == "0")
     configure(eu, "auto-aof-rewrite-percentage", 0, "rdb-key-save-delay", 5000)
     with us.server.client() as c:
-        c.send("SITE", "JOIN", "eu")
-        wait_for(lambda: us("DBSIZE") > 0)
-        with group.partitioned(silently=True):
+        with group.stalled_join(c, us, eu):
             configure(eu, "rdb-key-save-delay", 0)
             overwrite_keys()
             wait_for(lambda: not isinstance(eu("BGSAVE"), Error))
@@ -345,9 +343,7 @@ def test_a_sponsor_ends_a_copy_that_the_joiner_does_not_read(start):
     configure(eu, "repl-timeout", 2, "rdb-key-save-delay", 5000)
     eu.c.pipeline(["SET", "s:%d" % i, os.urandom(100_000)] for i in range(300))
     with us.server.client() as c:
-        c.send("SITE", "JOIN", "eu")
-        wait_for(lambda: us("DBSIZE") > 0)
-        with group.partitioned(silently=True):
+        with group.stalled_join(c, us, eu):
             eu.server.wait_log("has read nothing of the copy within repl-timeout")
         assert_error(c.read(), "Repeat SITE JOIN")
 

@@ -168,9 +168,15 @@ def test_acknowledged_writes_do_not_wait_in_memory_for_the_fsyncs_of_a_site(star
     """They may for the regular fsync of everysec, which here takes 5 % of the time."""
     eu, _ = form_group(start)
     unwritten = 0
+
+    def is_written():
+        return eu.server.info("persistence")["aof_buffer_length"] == "0"
+
     with faulty_fsync(eu.server, "delay_enter=50000"):
         for _ in range(100):
             eu("INCR", "s:n")
-            unwritten += eu.server.info("persistence")["aof_buffer_length"] != "0"
+            if not is_written():
+                unwritten += 1
+                wait_for(is_written, pause=0.002)  # a stalled fsync counts once, however long it takes
             time.sleep(0.02)
     assert unwritten < 50

@@ -183,14 +183,11 @@ def test_the_copy_for_a_stalled_joiner_leaves_half_of_the_free_disk_space(start,
     eu, us = group.add(surroundings=[DiskWithoutTheAof(8, tmp_path)]), group.add()
     eu.run("SITE CREATE s:; CONFIG SET rdb-key-save-delay 5000")
     eu.c.pipeline(["SET", "s:%d" % i, random.randbytes(100_000)] for i in range(300))
-    group.wait_until_stable(eu)
 
     def free_mb():
         return shutil.disk_usage(eu.server.file(".")).free / 2**20
     with us.server.client() as c:
-        c.send("SITE", "JOIN", "eu")
-        wait_for(lambda: us("DBSIZE") > 0)
-        with group.partitioned(silently=True):
+        with group.stalled_join(c, us, eu):
             wait_for(lambda: free_mb() < 4.5)
             time.sleep(0.5)  # long enough to fill the rest
             assert free_mb() > 3.5
