@@ -10,7 +10,9 @@ import certificates
 import metrics_port
 import surroundings
 from keel import config_get, free_port, keel_only, wait_for
+from migrations import wait_until_blocked
 from otlp_receiver import HANG, INTERNAL, SERVER, Parent, Receiver, response
+from request_phases import DELAY_US, inject_delay
 
 pytestmark = keel_only
 CONFIG = {"trace-slower-than": -1, "enable-protected-configs": "yes"}
@@ -78,14 +80,20 @@ def test_a_request_is_a_server_span(server, c, receiver):
 
 
 def test_a_slow_request_is_a_root_whose_phases_fill_it(server, c, receiver):
-    configure(server, trace_slower_than=40000)
-    assert c("WAIT", 1, 60) == 0
+    configure(server, trace_slower_than=DELAY_US)
+    client_id = c("CLIENT", "ID")
+    c.send("WAIT", 1, 0)
+    wait_until_blocked(server, 1)
+    inject_delay()
+    with server.client() as other:
+        assert [other("CLIENT", "UNBLOCK", client_id), c.read()] == [1, 0]
+    configure(server, trace_slower_than=-1)  # a preempted INFO would add a span
     assert settled(server) == {"exported": len(receiver.spans())}
     span, = (span for span in receiver.spans() if span.name == "WAIT")
     phases = receiver.children(span, kind=INTERNAL)
     assert span.parent is None
     assert [span.start, *(phase.end for phase in phases)] == [*(phase.start for phase in phases), span.end]
-    assert sum(phase.end - phase.start for phase in phases if phase.name == "acknowledgements") >= 40e6
+    assert sum(phase.end - phase.start for phase in phases if phase.name == "acknowledgements") >= DELAY_US * 1000
 
 
 def test_spans_have_no_user_data(server, receiver):

@@ -93,7 +93,12 @@ def test_sampling_does_not_fall_into_step_with_a_pipeline(start, config):
 
 def test_waiting_for_data_does_not_make_a_request_slow(start):
     server = start(metrics_port.monitored({"trace-slower-than": DELAY_US}))
-    assert call(server, "BLPOP", "list", 2 * DELAY_US / 1e6) is None
+    with server.client() as c:
+        client_id = c("CLIENT", "ID")
+        c.send("BLPOP", "list", 0)
+        wait_until_blocked(server)
+        inject_delay()
+        assert [call(server, "CLIENT", "UNBLOCK", client_id), c.read()] == [1, None]
     assert [trace for trace in traces(server, command="blpop") if trace.usec["execution"] < DELAY_US - 1] == []
     samples = metrics_port.scrape(server)
     assert samples['keel_request_wait_seconds_sum{reason="keys"}'] >= DELAY_US / 1e6
@@ -296,7 +301,8 @@ def test_write_through(start, value, error):
         store.release()
         job.finish()
         assert code(c.read()) == (error or "OK")
-    [trace] = traces(store.server, command="set")
+    # A preempted write to the AOF has a trace of its own.
+    [trace] = [trace for trace in traces(store.server, command="set") if list(trace.usec) != ["aof_write"]]
     assert trace.error == error and trace.usec["write_through"] >= DELAY_US
 
 
