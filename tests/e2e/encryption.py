@@ -2,6 +2,7 @@
 """Key files, servers with encryption at rest, and a search of their files."""
 import contextlib
 import hmac
+import os
 import pathlib
 import signal
 import subprocess
@@ -104,13 +105,25 @@ def plant(server, label=""):
     with server.client() as c:
         assert c.pipeline([["SET", name, PLANTED * 20_000], ["HSET", name + "h", PLANTED, PLANTED], ["RPUSH", name + "l", PLANTED],
                            ["ZADD", name + "z", 1, PLANTED], ["XADD", name + "x", "1-1", PLANTED, PLANTED]]) == ["OK", 1, 1, 1, b"1-1"]
+    # Under everysec, a crash loses the writes that wait in memory for a slow fsync.
+    wait_for(lambda: persistence(server).get("aof_buffer_length", "0") == "0", what="an empty AOF buffer")
+
+
+@contextlib.contextmanager
+def pinned(path):
+    """A path that keeps its file, even if the server reuses the descriptor behind `path` for a socket or a pipe."""
+    descriptor = os.open(path, os.O_PATH)
+    try:
+        yield pathlib.Path("/proc/self/fd/%d" % descriptor)
+    finally:
+        os.close(descriptor)
 
 
 def leaks(server):
     """The names of the files with planted text: in the server's directory, or open, even if unlinked."""
     names = set()
     for path in [*pathlib.Path(server.dir).rglob("*"), *pathlib.Path("/proc/%d/fd" % server.pid).iterdir()]:
-        with contextlib.suppress(FileNotFoundError):
-            if path.is_file() and PLANTED.encode() in path.read_bytes():
-                names.add(path.resolve().name)
+        with contextlib.suppress(FileNotFoundError), pinned(path) as file:
+            if file.is_file() and PLANTED.encode() in file.read_bytes():
+                names.add(file.readlink().name)
     return names

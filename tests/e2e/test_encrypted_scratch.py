@@ -14,6 +14,7 @@ import pytest
 import backups
 import surroundings
 import tiers
+from encryption import pinned
 from group import primary, replica_of, together
 from keel import info_of, keel_only, wait_for
 from site_files import SPILLING, finish_bgsave, state_of, wait_until_spilled
@@ -56,9 +57,9 @@ def unlinked_files(pid):
     """{path in /proc: content}"""
     found = {}
     for path in pathlib.Path("/proc/%d/fd" % pid).iterdir():
-        with contextlib.suppress(FileNotFoundError):
-            if os.readlink(path).endswith(" (deleted)"):
-                found[path] = path.read_bytes()
+        with contextlib.suppress(FileNotFoundError), pinned(path) as file:
+            if os.readlink(file).endswith(" (deleted)"):
+                found[path] = file.read_bytes()
     return found
 
 
