@@ -43,10 +43,6 @@ class QueryReader(AnyNodeDriver):
             raise Violation(Check.QUERIES, f"{self.node} answers {query.in_cluster} with {difference}")
         self.answered[query.kind] += 1
 
-    def handle_unexpected(self, error: ServerError) -> None:
-        if not str(error).endswith(": no such index"):  # a replica has no definitions before its first sync
-            super().handle_unexpected(error)
-
 
 class DocumentWriter(PlainDriver):
     def __init__(self, deployment: Deployment, seed: int, documents: dict[str, list[Command]]) -> None:
