@@ -5,6 +5,8 @@
 
 #include <charconv>
 
+#include "cluster/atomic/ledger.h"
+#include "datatypes/keyspace/slot.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
@@ -56,9 +58,15 @@ DefinitionSync::DefinitionSync(const ClusterDependencies& deps, FanoutService& f
         if (!shared_.table().all().empty() || search::has_definitions(deps_.keyspace)) return false;
         return shared_.awaits_failover() || !announced_digests().empty();
     };
+    deps.keyspace.search->is_importing = [&deps](Bytes key) {
+        return std::ranges::any_of(deps.ledger.records(), [key](const auto& named) {
+            return named.second.is_import() && named.second.slots.test(slot_of(key));
+        });
+    };
     fanout.run_flush = [&deps, &shared](Context& cx, int db, const std::function<void()>& clear) {
         shared.adopt_unversioned();
-        const bool has_slots = deps.cluster->rules().nodes().self().slot_count != 0;
+        // While the cluster is down, the slots may belong to another node: this one may be a replaced primary or a copy.
+        const bool has_slots = deps.cluster->rules().is_up() && deps.cluster->rules().nodes().self().slot_count != 0;
         if (has_slots) log_flushed_indexes(*deps.keyspace.search, db);
         shared.flush(cx, db, has_slots, clear);
     };

@@ -160,6 +160,48 @@ def test_dd_keeps_skipped_keys_and_is_refused_once_a_shard_has_scanned(nodes):
     assert "SKIPINITIALSCAN" in call(nodes[0], "FT.DROPINDEX i DD") and key_count(nodes[:2]) == 3
 
 
+@plain_only
+@pytest.mark.parametrize("is_atomic", [True, False], ids=["atomic", "key_by_key"])
+def test_dd_keeps_a_skipped_key_that_has_moved(start, is_atomic):
+    target, source, replica = nodes = clusters.cluster(start, 2, 1, config=dict(CONFIG, appendonly="yes"))
+    key = clusters.key_in(clusters.ranges(2)[1])
+    slot = run(source, "CLUSTER", "KEYSLOT", key)
+
+    def assert_refused(owner):
+        wait_for(lambda: call(owner, "FT.SEARCH i * LIMIT 0 0") == [1], 30)
+        assert "SKIPINITIALSCAN" in call(owner, "FT.DROPINDEX i DD") and run(owner, "EXISTS", key) == 1
+
+    group.linked(replica)
+    run(source, "HSET", key, "t", "car")
+    change(source, "FT.CREATE i SKIPINITIALSCAN SCHEMA t TEXT")
+    if is_atomic:
+        order(source, "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", id_of(target))
+        slot_migrations.wait_state(source, "success")
+    else:
+        order(target, "SETSLOT", slot, "IMPORTING", id_of(source))
+        order(source, "SETSLOT", slot, "MIGRATING", id_of(target))
+        assert run(source, "MIGRATE", *clusters.address_of(target), key, 0, 30000) == "OK"
+        for node in (target, source):
+            order(node, "SETSLOT", slot, "NODE", id_of(target))
+    clusters.agreed(nodes)
+    assert_refused(target)
+    group.together(target, replica)
+    order(replica, "FAILOVER", "TAKEOVER")
+    wait_for(lambda: target.info("replication")["role"] == "slave", 30)
+    clusters.agreed(nodes)
+    assert_refused(replica)
+
+
+def test_a_flush_while_the_cluster_is_down_keeps_the_definitions(start):
+    node, = clusters.cluster(start, 1, config=CONFIG)
+    change(node, CREATE, "SAVE")
+    copy = clusters.start_node(start, config=CONFIG)
+    shutil.copy(node.file("dump.rdb"), copy.file("dump.rdb"))
+    change(copy, "DEBUG RELOAD NOSAVE", "CLUSTER ADDSLOTS 0", "FLUSHALL", "CLUSTER FLUSHSLOTS")
+    clusters.join([node, copy])
+    converge([node, copy], ["i"])
+
+
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_files_keep_versions_and_tombstones(nodes, preamble):
     node = nodes[1]

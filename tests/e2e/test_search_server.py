@@ -16,6 +16,7 @@ from migrations import ReplyDelay, migrate_request
 from played_connector import PlayedConnector, store_line
 from resp import Error
 from slicing import HOLD_US, at_once, set_delay, stat, wait_for_blocked
+from surroundings import Clock
 from test_consistency_group import unconfirmed
 
 pytestmark = keel_only
@@ -242,13 +243,27 @@ def test_dd_deletes_exactly_the_documents(server, c, is_built):
     assert sorted(c("KEYS", "*")) == [b"doc:0", b"doc:invalid", b"doc:string", b"other"]
 
 
-@pytest.mark.parametrize("scan", ["DEBUG RELOAD", "FT.ALTER i SCHEMA ADD g TAG", "FT.SYNUPDATE i group a b"])
-def test_dd_keeps_the_keys_that_skipinitialscan_left_out(c, scan):
+@pytest.mark.parametrize("command", ["DEBUG RELOAD", "FT.ALTER i SCHEMA ADD g TAG", "FT.SYNUPDATE i group a b",
+                                     "HSETNX old n 2", "HDEL old absent"])
+def test_dd_keeps_the_keys_that_skipinitialscan_left_out(c, command):
     create = "FT.CREATE i SKIPINITIALSCAN SCHEMA n NUMERIC"
-    run(c, "HSET old n 1", create, "HSET new n 2", "FT.DROPINDEX i DD", create, scan)
+    run(c, "HSET old n 1", "HSET new n 1", create, "DEL new", "HSET new n 2", "HSET new n 3", "FT.DROPINDEX i DD")
+    run(c, create, command)
     assert count(c) == 1
     assert "SKIPINITIALSCAN" in c("FT.DROPINDEX", "i", "DD") and "SKIPINITIALSCAN" in c("FT.DROP", "i")
     assert run(c, "FT.DROPINDEX i", "KEYS *")[1] == [b"old"]
+
+
+@plain_only
+def test_dd_keeps_skipped_keys_after_the_clock_was_set_back(start):
+    clock = Clock()
+    with start(surroundings=[clock]).client() as c:
+        run(c, "DEBUG SET-ACTIVE-EXPIRE 0", "HSET old n 1", "FT.CREATE i SKIPINITIALSCAN SCHEMA n NUMERIC",
+            "HSET new n 2", "EXPIRE new 1000")
+        clock.jump(2000)
+        assert count(c) == 0
+        clock.jump(-2000)
+        assert "SKIPINITIALSCAN" in c("FT.DROPINDEX", "i", "DD") and c("EXISTS", "old") == 1
 
 
 def test_deleted_documents_reach_the_feed_and_the_replica(start):

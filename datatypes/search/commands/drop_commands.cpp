@@ -24,16 +24,21 @@ Status check_drop(const Context& cx, bool deletes) {
     const std::shared_ptr<Index> index = catalog.find(cx.db(), name);
     if (index == nullptr || !deletes) return {};
     KEEL_TRY(require_access(cx, index->definition(), Use::rm | Use::erase));
-    if (index->definition().skipped_initial_scan && index->has_started_scan() && !cx.args.logged())
-        return kMayHaveSkippedKeys;
+    if (index->may_have_skipped_keys() && !cx.args.logged()) return kMayHaveSkippedKeys;
     return check_deletable(cx.keyspace, *index, cx.settings);
+}
+
+Result<std::vector<std::string>> documents_to_delete(Context& cx, Index& index) {
+    KEEL_TRY(check_drop(cx, /*deletes=*/true));
+    Result<std::vector<std::string>> documents = list_documents(cx.keyspace, index);
+    KEEL_TRY(check_drop(cx, /*deletes=*/true));  // listing starts a scan if the clock was set back
+    return documents;
 }
 
 Status erase_selected_documents(Context& cx) {
     KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
-    KEEL_TRY(check_drop(cx, /*deletes=*/true));
     KEEL_TRY(const SelectedKeys keys, select_keys(cx));
-    KEEL_TRY(std::vector<std::string> documents, list_documents(cx.keyspace, *index));
+    KEEL_TRY(std::vector<std::string> documents, documents_to_delete(cx, *index));
     // A key that the source of a migration has deleted must not survive as a copy on the target.
     if (keys != nullptr) std::erase_if(documents, [&keys](Bytes key) { return !keys->slots[slot_of(key)]; });
     delete_documents(cx.db(), cx.effects, documents, /*by_slot=*/true);
@@ -54,8 +59,7 @@ Status drop_locally(Context& cx, DropMode mode) {
             cx.shards == nullptr && !cx.args.logged() && check_deletable(cx.keyspace, *index, cx.settings).has_value();
     std::vector<std::string> documents;
     if (deletes) {
-        KEEL_TRY(check_drop(cx, deletes));
-        KEEL_TRY(documents, list_documents(cx.keyspace, *index));
+        KEEL_TRY(documents, documents_to_delete(cx, *index));
     }
     drop_index(cx.keyspace, cx.effects, *index);
     delete_documents(cx.db(), cx.effects, documents, /*by_slot=*/cx.shards != nullptr);

@@ -126,6 +126,10 @@ void Catalog::each_index_of(const Database& db, Bytes key, Visit visit) {
     }
 }
 
+void Catalog::note_imported(const Database& db, const Entry& entry) {
+    each_index_of(db, entry.key(), [&entry](Index& index) { index.note_imported(entry); });
+}
+
 void Catalog::before_change(const Database& db, const Entry& entry) {
     ++unreported_keys_;
     each_index_of(db, entry.key(), [&entry](Index& index) { index.before_change(entry); });
@@ -138,6 +142,7 @@ void Catalog::after_change(const Database& db, const Key& key, const Entry* now,
     Urgency urgency = unreported_keys_ < kMaxInlineKeys ? Urgency::now_if_small : Urgency::later;
     if (cause == ChangeCause::load) urgency = Urgency::now;
     each_index_of(db, key.text, [&](Index& index) {
+        if (now != nullptr && index.has_only_new_keys() && is_importing(key.text)) index.note_imported(*now);
         index.after_change(key.text, now, urgency);
         schedule(index);
     });

@@ -75,6 +75,8 @@ class Catalog final : private KeyObserver {
     void set_alias(const Database& db, Bytes alias, std::shared_ptr<Index> index);
     // Call it after changing an index directly.
     void schedule(Index& index);
+    // Index::note_imported() for the indexes of the key.
+    void note_imported(const Database& db, const Entry& entry);
 
     [[nodiscard]] bool has_work() const { return !busy_.empty() || has_stale_filters_; }
 
@@ -82,6 +84,8 @@ class Catalog final : private KeyObserver {
     Progress step();
 
     std::function<MemoryState()> memory_state = [] { return MemoryState::available; };
+    // Whether an atomic migration is importing the key's slot. Also on a replica, and while the AOF is loaded.
+    std::function<bool(Bytes)> is_importing = [](Bytes /*key*/) { return false; };
     SharedDefinitions* shared = nullptr;  // null in unit tests
     Counters counters;
     Cursors cursors;

@@ -96,7 +96,7 @@ bool Index::is_current() const {
 void Index::start_scan() {
     scan_cursor_ = db_.size() == 0 ? std::nullopt : std::optional<std::uint64_t>{0};
     scanned_keys_ = 0;
-    has_started_scan_ = true;
+    has_only_new_keys_ = false;
     is_scan_replayed_ = keyspace_.due_keys == DueKeys::show;
 }
 
@@ -152,14 +152,20 @@ void Index::drop() {
 // ---- Changes of keys
 
 void Index::before_change(const Entry& entry) {
-    if (readers_.empty() || !covers(entry)) return;
+    const bool may_be_skipped = has_only_new_keys_ && !was_db_empty_;
+    if ((readers_.empty() && !may_be_skipped) || !covers(entry)) return;
     if (const std::optional<DocId> doc = contents_->keys().find(entry.key())) {
         for (Reader* const reader : readers_) reader->before_change(*doc, &entry);
+    } else if (may_be_skipped && !backlog_.contains(entry.key())) {
+        changing_skipped_keys_.insert(hash_key(entry.key()));
     }
 }
 
 void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
     if (entry != nullptr && !covers(*entry)) entry = nullptr;
+    // A reported key may be unchanged, so it does not count as new.
+    if (!changing_skipped_keys_.empty() && changing_skipped_keys_.erase(hash_key(key)) != 0 && entry != nullptr)
+        has_only_new_keys_ = false;
     if (entry == nullptr && !contents_->keys().find(key)) {
         backlog_.erase(key);
         return;

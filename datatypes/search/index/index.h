@@ -58,8 +58,11 @@ class Index {
 
     [[nodiscard]] bool is_dropped() const { return is_dropped_; }
     [[nodiscard]] bool is_scanning() const { return scan_cursor_.has_value(); }
-    // Also true for an index from a snapshot.
-    [[nodiscard]] bool has_started_scan() const { return has_started_scan_; }
+    // Whether a key that SKIPINITIALSCAN left out, on any shard, may have been indexed since.
+    [[nodiscard]] bool may_have_skipped_keys() const {
+        return definition().skipped_initial_scan && !has_only_new_keys_;
+    }
+    [[nodiscard]] bool has_only_new_keys() const { return has_only_new_keys_; }
     [[nodiscard]] double scanned_share() const;
     [[nodiscard]] std::size_t pending_keys() const { return backlog_.size() + loading_.size() + (job_ ? 1 : 0); }
     [[nodiscard]] std::size_t pending_vectors() const;
@@ -74,6 +77,8 @@ class Index {
     void extend(Definition definition, bool scans);
     void add_synonyms(Bytes group, std::span<const Bytes> words, bool scans);
     void drop();
+    // The key comes from another server or a dump, so it may be older than the index.
+    void note_imported(const Entry& entry) { has_only_new_keys_ = has_only_new_keys_ && !covers(entry); }
     void before_change(const Entry& entry);
     void after_change(Bytes key, const Entry* entry, Urgency urgency);
     // Background work. Without `may_scan`, a scan pauses.
@@ -146,10 +151,14 @@ class Index {
     std::size_t postponed_jobs_ = 0;
     UnixMs awaited_ms_ = 0;
     std::size_t reported_garbage_ = 0;  // to the Catalog
-    bool has_started_scan_ = false;
     bool is_scan_replayed_ = false;
     std::size_t awaited_steps_ = 0;  // since the index was last current
     UnixMs expired_until_ = 0;       // stored keys or fields were left out as of this time
+
+    bool has_only_new_keys_ = true;
+    const bool was_db_empty_ = db_.size() == 0;
+    // Hashes of the keys that may have been skipped, between before_change() and after_change().
+    absl::btree_set<std::uint64_t> changing_skipped_keys_;
 
     std::vector<Reader*> readers_;
     std::size_t frozen_readers_ = 0;
