@@ -69,6 +69,8 @@ get_target_property(KEEL_ABSL_DIRS absl::btree INTERFACE_INCLUDE_DIRECTORIES)
 target_link_libraries(keel_options INTERFACE keel_fmt_and_spdlog Threads::Threads PkgConfig::XXHASH absl::btree)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   target_compile_options(keel_options INTERFACE -march=x86-64-v2 -mtune=generic)
+else()
+  target_compile_options(keel_options INTERFACE -fsigned-char)  # as on x86-64, so that all nodes compute the same results
 endif()
 if(KEEL_FUZZ AND KEEL_FUZZ_COVERAGE)
   target_compile_options(keel_options INTERFACE -fsanitize=fuzzer-no-link)
