@@ -95,7 +95,8 @@ void add_tracing(Rows& rows) {
     rows.push_back(string("otlp-endpoint", kTracing<&Tracing::otlp_endpoint>, ParameterFlag::guarded,
                           "URL of an OpenTelemetry collector that receives the traces over OTLP/HTTP. Empty "
                           "disables the export."));
-    rows.push_back(string("otlp-headers", kTracing<&Tracing::otlp_headers>, {ParameterFlag::guarded, ParameterFlag::sensitive},
+    rows.push_back(string("otlp-headers", kTracing<&Tracing::otlp_headers>,
+                          {ParameterFlag::guarded, ParameterFlag::sensitive, ParameterFlag::hidden},
                           "HTTP headers for otlp-endpoint, as name=value pairs that are separated by commas."));
     rows.push_back(string("otlp-resource-attributes", kTracing<&Tracing::otlp_resource_attributes>, {},
                           "Resource attributes of exported spans, as name=value pairs that are separated by commas."));

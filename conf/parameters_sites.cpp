@@ -124,7 +124,8 @@ void add_site_rows(Rows& rows) {
                       "this site's name is ignored. CONFIG SET replaces the whole list.");
     rows.push_back(string("site-user", kSiteSetting<&SiteSettings::user>, ParameterFlag::sensitive,
                           "ACL user for site-auth. If unset, the default user."));
-    rows.push_back(string("site-auth", kSiteSetting<&SiteSettings::password>, ParameterFlag::sensitive,
+    rows.push_back(string("site-auth", kSiteSetting<&SiteSettings::password>,
+                          {ParameterFlag::sensitive, ParameterFlag::hidden},
                           "Password with which this server authenticates to other sites."));
     rows.push_back(memory("site-journal-size", kSiteSetting<&SiteSettings::journal_bytes>, {1, kMaxLong}, {},
                           "Uncompressed size of the changes kept for other sites at which writes to shared keys get "

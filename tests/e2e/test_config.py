@@ -314,3 +314,11 @@ def test_addresses_that_change_leave_nothing_behind(start):
         assert len(watched()) <= before_watched
         with server.client() as d:
             assert d("PING") == "PONG"
+
+
+@keel_only
+def test_a_pattern_returns_no_secret_that_tools_for_redis_would_not_redact(start):
+    secrets = {"site-auth": "hunter2", "otlp-headers": "api-key=hunter2"}
+    with start(secrets).client() as c:
+        assert "hunter2" not in str(c("CONFIG", "GET", "*"))
+        assert {name: config_get(c, name) for name in secrets} == secrets
