@@ -155,6 +155,7 @@ def test_writes_are_refused_until_the_disk_recovers(start, policy, config, fault
     with start_limited(start, policy, config).client() as c:
         with tiers.fault(c, *fault):
             accepted = tiers.write_until_oom(c)
+        tiers.configure(c, "tier-timeout", tiers.BASE["tier-timeout"])
         keel.wait_for(lambda: c("SET", "{move}new", 1) == "OK", 60)
         check_fits(c, len(accepted))
 
@@ -165,5 +166,6 @@ def test_a_cache_keeps_its_loaded_keys_while_the_disk_hangs(start):
         with tiers.fault(c, "WRITE-DELAY", 600_000):
             tiers.configure(c, "import-mode", "no")
             assert c("SET", "{move}new", 1).code == "OOM"
+        tiers.configure(c, "tier-timeout", tiers.BASE["tier-timeout"])
         keel.wait_for(lambda: c("SET", "{move}new", 1) == "OK", 60)
         check_fits(c, len(NUMBERS))
