@@ -25,6 +25,8 @@ class LimitCooling {
     [[nodiscard]] virtual Relief relief() const = 0;
     // The namespace evicts whatever relief() says, because its own writes have filled it.
     [[nodiscard]] virtual bool must_evict() const = 0;
+    // The namespace is above its limit, and eviction has found no key. Afterwards must_evict() is false.
+    virtual void note_failed_eviction() = 0;
     // One slice. Returns false if it had nothing to do.
     virtual bool work() = 0;
     // After each work(), once its changes are counted. `is_awaited`: writers depend on the tier now.

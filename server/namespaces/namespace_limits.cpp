@@ -84,8 +84,9 @@ Room NamespaceLimits::make_room(Limit& limit, bool is_oversized) {
     if (is_oversized || relief_of(limit) == Relief::none) {
         const Room room = reclaimer_.make_room(limit.limit, is_oversized);
         if (room != Room::none || is_oversized) return room;
+        // It can still have candidates: shared keys, unsaved rows, or keys with a TTL beside a store under noeviction.
+        if (has_tier()) limit.cooling->note_failed_eviction();
     }
-    // Also if eviction has just taken the last key with a TTL.
     return relief_of(limit) == Relief::coming ? Room::coming : Room::none;
 }
 
@@ -193,6 +194,8 @@ bool NamespaceLimits::work_on(Limit& limit) {
     const Relief relief = relief_of(limit);
     if (relief == Relief::none) {
         const bool has_evicted = reclaimer_.evict(limit.limit);
+        const bool is_stuck = limit.space.is_over_limit() && !limit.limit.is_evicting();
+        if (is_stuck && can_cool(limit.space) && make_room(limit, false) == Room::coming) return true;
         if (!limit.limit.is_evicting() && !limit.script_writers.empty()) limit.script_writers.clear();
         return has_cooled || has_evicted;
     }

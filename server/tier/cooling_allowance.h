@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // How much a namespace that can evict may cool for its own limit. All namespaces share the tier, so a cache evicts for
-// its writes, and cools only in exchange for values that have become hot in another way.
+// its writes, and cools only in exchange for values that have become hot in another way, or if eviction fails.
 //
 //     credit    bytes that have become hot, less those cooled in exchange; negative if more was cooled
 //     excuse    the present excess over the limit is cooled whatever the credit, which is only an estimate
@@ -30,14 +30,16 @@ class CoolingAllowance {
         credit_bytes_ = std::max(credit_bytes_ - bytes, -max_debt_bytes(space));
         if (space.is_over_limit()) is_excused_ = true;  // it shrinks only when the values are compressed or written
     }
+    // Lets the namespace cool down to its target.
+    void allow_target(const Namespace& space) {
+        const std::uint64_t target_bytes = namespace_target_bytes(space.settings().max_bytes);
+        credit_bytes_ = std::max<std::int64_t>(to_signed(space.bytes()) - to_signed(target_bytes), 0);
+    }
 
     // Requires that the namespace has been charged for all changes. `load_steps`: see Shared.
     void update(const Namespace& space, std::uint64_t load_steps) {
-        // It is unknown which values were cold before a load, so the namespace may cool down to its target.
-        if (load_steps != fitted_load_steps_) {
-            const std::uint64_t target_bytes = namespace_target_bytes(space.settings().max_bytes);
-            credit_bytes_ = std::max<std::int64_t>(to_signed(space.bytes()) - to_signed(target_bytes), 0);
-        }
+        // It is unknown which values were cold before a load.
+        if (load_steps != fitted_load_steps_) allow_target(space);
         if (space.is_over_limit() || space.is_pending(Namespace::kCounts)) return;
         fitted_load_steps_ = load_steps;
         is_excused_ = false;

@@ -24,6 +24,7 @@ class NamespaceCooling final : public LimitCooling {
 
     [[nodiscard]] Relief relief() const override;
     [[nodiscard]] bool must_evict() const override { return allowed_bytes() <= 0; }
+    void note_failed_eviction() override { tier_->allowance(space_).allow_target(space_); }
     bool work() override;
     void check_progress(bool is_awaited) override;
     [[nodiscard]] std::int64_t next_work_us() const override { return next_work_us_; }

@@ -134,6 +134,19 @@ def test_a_namespace_cools_once_its_last_key_with_a_ttl_is_evicted(start):
         assert (c("DBSIZE"), stat(c, "evicted_keys")) == (len(NUMBERS), 1)
 
 
+@pytest.mark.parametrize("policy, config", [("noeviction", {"backing-store": "rows {move}row: read-through type hash"}),
+                                            ("volatile-lru", {"site-name": "eu", "appendonly": "yes"})], ids=["store", "site"])
+def test_a_namespace_cools_if_its_key_with_a_ttl_cannot_be_evicted(start, policy, config):
+    with start_limited(start, policy, config).client() as c:
+        if "site-name" in config:
+            assert c("SITE", "CREATE", "{move}volatile") == "OK"
+        assert c("SETEX", "{move}volatile", 9999, 1) == "OK"
+        tiers.write(c, NUMBERS)
+        check_fits(c, len(NUMBERS) + 1)
+        assert c("MSET", *(part for n in range(1000, 1300) for part in (tiers.key(n), tiers.noise(n)))) == "OK"
+        keel.wait_for(lambda: namespaces.usage(c)["limited"]["bytes"] <= 2**20, 60)  # without a further write
+
+
 def test_a_cache_evicts_after_a_load_if_its_values_do_not_compress(start):
     server = start_with_cold_namespace(start, "allkeys-lru", {}, tiers.noise)
     server.args += ["--tier-mode", "compress"]
