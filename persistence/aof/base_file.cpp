@@ -101,6 +101,19 @@ bool may_have_emptied_base(FileSystem& files, const std::string& directory, cons
     return later.empty() || !is_begun_by_other_server(files, join_path(directory, later.front().name));
 }
 
+bool follows_own_rewrite(FileSystem& files, const std::string& directory, const Manifest& manifest) {
+    constexpr Bytes kVersionAndZeroOffset = "1:0:";
+    for (const LogFile& later : manifest.incremental()) {
+        const auto file = files.open_read(join_path(directory, later.name));
+        std::array<char, Chain::kStart.size() + kVersionAndZeroOffset.size()> buffer{};
+        if (!file || !(*file)->read(buffer)) return false;
+        if (buffer.back() == '\0') continue;  // it has no writes
+        const Bytes start{buffer.data(), buffer.size()};
+        return start.starts_with(Chain::kStart) && !start.ends_with(kVersionAndZeroOffset);
+    }
+    return false;
+}
+
 bool is_empty_rdb_base(FileSystem& files, const std::string& path) {
     return path.ends_with(".base.rdb") && files.underlying().size(path).value_or(1) == 0;
 }

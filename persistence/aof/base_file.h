@@ -23,6 +23,10 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
 // also be true for an intact AOF of Redis.
 [[nodiscard]] bool may_have_emptied_base(FileSystem& files, const std::string& directory, const Manifest& manifest);
 
+// Whether the incremental files continue a log of keel, whose rewrite therefore wrote the base. False for an empty AOF of
+// Redis that keel has appended to, as those writes begin at stream offset 0.
+[[nodiscard]] bool follows_own_rewrite(FileSystem& files, const std::string& directory, const Manifest& manifest);
+
 // Whether the file is named *.base.rdb and has no bytes. It has probably lost its data, but not certainly: Redis 7.0
 // writes one if aof-use-rdb-preamble is enabled during the rewrite of an empty dataset.
 [[nodiscard]] bool is_empty_rdb_base(FileSystem& files, const std::string& path);

@@ -154,7 +154,8 @@ def test_startup_converts_files(saved, keys):
     server = saved("")
     before = digest(server)
     for ring in ([A], [B, A]):
-        assert call(server, "SET", "k", 1) == "OK" and call(server, "DEL", "k") == 1  # the incremental file is not empty
+        with server.client() as c:  # the incremental file must not be empty
+            assert c.pipeline([["SET", "k", 1], ["DEL", "k"], ["WAITAOF", 1, 0, 0]]) == ["OK", 1, [1, 0]]
         wait_for_status(restart_with(server, keys(*ring)), "on", ring[0])
         assert header_key_ids(server) == {key_id(ring[0])} and not leaks(server)
     assert digest(restart_with(server, keys(B))) == before
@@ -268,6 +269,21 @@ def test_a_voter_with_an_emptied_base_gets_its_data_back(start, index):
     restart_with(server, "")
     wait_until_ready(servers)
     assert [call(one, "MGET", "early", "late") for one in servers] == [[b"1", b"1"]] * 3
+
+
+@pytest.mark.parametrize("ring", [[], [A]], ids=["plain", "encrypted"])
+def test_a_voter_keeps_its_offset_with_the_empty_base_of_redis(start, keys, tmp_path, ring):
+    directory, stem = tmp_path / FOLDER, "appendonly.aof.1"
+    directory.mkdir()
+    base = directory / f"{stem}.base.aof"
+    base.touch()
+    (directory / f"{stem}.incr.aof").touch()
+    (directory / "appendonly.aof.manifest").write_text(f"file {base.name} seq 1 type b\nfile {stem}.incr.aof seq 1 type i\n")
+    server = start(settings(keys(*ring), {"dir": tmp_path, "consistency-voters": 1}))
+    wait_until_ready([server])
+    assert call(server, "CONSISTENCY", "STRONG", "SET", "key", "v" * 100_000) == "OK"
+    wait_until_ready([restart_with(server, keys(*ring))])
+    assert int(replication(server)["master_repl_offset"]) > 100_000 and base.stat().st_size == 0
 
 
 def test_startup_keeps_an_aof_with_failed_commands(saved, keys):
