@@ -66,6 +66,12 @@ def test_it_finds_the_new_primary_of_voters_from_one_address(start, archive):
     archive.check(after)
 
 
+def test_it_disconnects_from_a_server_that_it_no_longer_polls(start, archive):
+    _, replica = sentinels.start_servers(start, "keel", 2, SERVER_CONFIG)
+    archive.run(replica).wait_for_bases()
+    keel.wait_for(lambda: len(run(replica, "CLIENT", "LIST", "TYPE", "normal").splitlines()) == 1)
+
+
 def test_it_stays_with_the_primary_when_a_replica_is_detached(start, archive):
     primary, replica = sentinels.start_servers(start, "keel", 2, SERVER_CONFIG)
     writer = archive.run(replica)

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "protocol/base/log.h"
 #include "tools/backup/interrupt.h"
@@ -30,6 +31,9 @@ class ConnectionPool {
   public:
     explicit ConnectionPool(client::Connector connector) : connector_(std::move(connector)) {}
 
+    // Closes the connections that the previous round did not use, as their servers may have left for good.
+    void begin_round() { unused_ = std::exchange(connections_, {}); }
+
     // Calls `query` with a connection to `address`. The error names the address.
     template <typename Query>
     auto ask(const client::Address& address, Query query) -> std::invoke_result_t<Query, client::Connection&> {
@@ -38,6 +42,7 @@ class ConnectionPool {
             connections_.erase(address.text());
             return Error{fmt::format("{}: {}", address.text(), cause.text())};
         };
+        connections_.insert(unused_.extract(address.text()));
         std::unique_ptr<client::Connection>& connection = connections_[address.text()];
         if (!connection || connection->wait_readable(0)) {  // readable: the server has closed it
             auto opened = connector_.connect(address);
@@ -50,8 +55,11 @@ class ConnectionPool {
     }
 
   private:
+    using Connections = std::map<std::string, std::unique_ptr<client::Connection>>;
+
     client::Connector connector_;
-    std::map<std::string, std::unique_ptr<client::Connection>> connections_;
+    Connections connections_;
+    Connections unused_;  // so far in this round
 };
 
 // Asks the configured servers, their primaries, and the replicas that the primary has reported. A reported address
@@ -62,6 +70,7 @@ class GroupDiscovery final : public Discovery {
         : pool_(std::move(connector)), seeds_(std::move(seeds)) {}
 
     Result<Addresses> primaries() override {
+        pool_.begin_round();
         Addresses trusted = seeds_;
         Addresses distrusted;
         Addresses candidates;
@@ -226,6 +235,7 @@ class ClusterDiscovery final : public Discovery {
     }
 
     Result<client::View> best_view() {
+        pool_.begin_round();
         Addresses candidates = nodes_;
         for (const client::Address& seed : seeds_) add_address(candidates, seed);
         Result<client::View> best = Error{"no node knows of assigned slots"};
