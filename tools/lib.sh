@@ -64,9 +64,10 @@ TEST_NEEDS=(
     "python3-pytest            | has_python pytest                      | python3-pytest"
     "openssl (certificates of tests) | has_program openssl              | openssl"
 )
+CCACHE_NEED="ccache (quicker rebuilds) | has_program ccache | ccache"
 # Without these the rest still runs. The tests that need them are skipped, and tools/test lists them.
 WISHED_NEEDS=(
-    "ccache (quicker rebuilds) | has_program ccache                     | ccache"
+    "$CCACHE_NEED"
     "strace (delays of the disk) | has_program strace                    | strace"
     "bindfs (a disk that hangs) | has_program bindfs                     | bindfs"
     "Node.js and npm (ioredis) | has_npm                                | nodejs&npm"
@@ -344,7 +345,7 @@ build() {
 # --- what the stages of the tests need ---
 install_for_checks() {
     ensure required "${BUILD_NEEDS[@]}" "python3 of the system | has_python sys | python3"
-    ensure wished "ccache | has_program ccache | ccache" "${BACKUP_NEEDS[@]}" "${STORE_NEEDS[@]}" "${CHECK_NEEDS[@]}"
+    ensure wished "$CCACHE_NEED" "${BACKUP_NEEDS[@]}" "${STORE_NEEDS[@]}" "${CHECK_NEEDS[@]}"
 }
 install_for_first_stage() {
     ensure required "${BUILD_NEEDS[@]}" "${TEST_NEEDS[@]}"
