@@ -88,7 +88,7 @@ Status ts_alter(Context& cx) {
 }
 
 // AGGREGATION aggregator bucketDuration [alignTimestamp] [TIMEZONE zone [ZONERULES text]]
-Result<Rule> parse_rule(Args& args, Bytes destination) {
+Result<Rule> parse_rule(Args& args, Bytes destination, bool is_replayed) {
     if (!args.accept("AGGREGATION") || args.left() < 2) return errors::wrong_arity("ts.createrule");
     const auto aggregator = parse_aggregator(args.next<Bytes>());
     if (!aggregator) return kUnknownRuleAggregator;
@@ -99,7 +99,8 @@ Result<Rule> parse_rule(Args& args, Bytes destination) {
     const Bytes zone = args.accept("TIMEZONE") ? args.next<Bytes>() : Bytes{};
     const Bytes zone_rules = !zone.empty() && args.accept(kZoneRulesOption) ? args.next<Bytes>() : Bytes{};
     KEEL_TRY(args.done());
-    KEEL_TRY(const Bucketing bucketing, Bucketing::parse(duration, alignment, zone, zone_rules));
+    KEEL_TRY(Bucketing bucketing, Bucketing::parse(duration, alignment, zone, zone_rules));
+    if (is_replayed && zone_rules.empty()) bucketing.follow_system_zone();
     return Rule{std::string{destination}, *aggregator, bucketing};
 }
 
@@ -116,7 +117,7 @@ void replicate_zone_rules(Context& cx, Bytes source, const Rule& rule) {
 Status ts_createrule(Context& cx) {
     const Key source_key = cx.next_key();
     const Key destination_key = cx.next_key();
-    KEEL_TRY(const Rule rule, parse_rule(cx.args, destination_key.text));
+    KEEL_TRY(const Rule rule, parse_rule(cx.args, destination_key.text, cx.caller->is_obeyed));
     if (source_key.text == destination_key.text) return kRuleToItself;
     KEEL_TRY(Series* const source, write_existing_series(cx, source_key));
     KEEL_TRY(Series* const destination, write_existing_series(cx, destination_key));

@@ -90,6 +90,11 @@ def test_the_files_of_an_earlier_release_give_the_same_values(start, tmp_path, a
         pathlib.Path(server.file("dump.rdb")).write_bytes(bytes.fromhex(recorded["snapshot"]))
     with aof.again(server).client() as c:
         assert {read: as_recorded(c(*read.split())) for read in recorded["reads"]} == recorded["reads"]
+        # That release must be able to load its rules again, as a replica or after a rollback.
+        for key in "base", "zone":
+            assert type_version(c("DUMP", key)) == 1
+            execute(c, f"TS.CREATERULE {key} {key}:day AGGREGATION sum 1d TIMEZONE Asia/Calcutta")
+            assert type_version(c("DUMP", key)) == 2
 
 
 # ---- Commands from Redis

@@ -11,6 +11,7 @@ import pytest
 import keel
 from group import Load, linked, primary, replica_of, restarted, syncs, together
 from keel import keel_only
+from value_types import execute
 
 OLDER = os.environ.get("KEEL_RELEASED_SERVER" if keel.tls_by_default() else "KEEL_OLDER_SERVER", "")
 pytestmark = [keel_only, pytest.mark.skipif(not OLDER, reason="no older program: KEEL_OLDER_SERVER")]
@@ -41,3 +42,17 @@ def test_a_group_is_upgraded_under_load(start, persistence):
         upgraded(first), linked(first)
     together(second, first, third)
     assert syncs(second)[0] == 0, "nobody needed a snapshot after the promotion"
+
+
+@pytest.mark.skipif("KEEL_OLDER_VOTER" not in os.environ, reason="no older program: KEEL_OLDER_VOTER")
+@pytest.mark.parametrize("persistence", [{"save": "3600 1"}, {"appendonly": "yes"}])
+def test_an_older_replica_loads_existing_rules_with_a_time_zone(start, persistence):
+    older = os.environ["KEEL_OLDER_VOTER"]
+    first = primary(start, persistence, binary=older)
+    with first.client() as c:
+        execute(c, "TS.CREATE raw;TS.CREATE day;TS.CREATERULE raw day AGGREGATION sum 1d TIMEZONE Asia/Tokyo;TS.ADD raw 900000000 5")
+    second = replica_of(start, upgraded(first), binary=older)
+    linked(second)
+    with first.client() as c, second.client() as replica:
+        execute(c, "TS.ADD raw 990000000 1;WAIT 1 0")
+        assert replica("TS.GET", "day") == c("TS.GET", "day") == [831_600_000, "5"]

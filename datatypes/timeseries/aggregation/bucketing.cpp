@@ -97,7 +97,9 @@ Status Bucketing::align_calendar() {
 
 Bytes Bucketing::zone() const { return zone_ == nullptr ? Bytes{} : Bytes{zone_->name}; }
 
-Bytes Bucketing::zone_rules() const { return zone_ == nullptr ? Bytes{} : Bytes{zone_->rules_text}; }
+Bytes Bucketing::zone_rules() const {
+    return zone_ == nullptr || follows_system_zone_ ? Bytes{} : Bytes{zone_->rules_text};
+}
 
 std::string Bucketing::duration_text() const {
     return integer_text(length_).append(kBucketUnits[static_cast<std::size_t>(unit_)].suffix);

@@ -48,8 +48,10 @@ class Bucketing {
     [[nodiscard]] Timestamp alignment() const { return alignment_; }
     // Empty for fixed buckets.
     [[nodiscard]] Bytes zone() const;
-    // As ZoneRules::text(). Empty for fixed buckets and for UTC.
+    // As ZoneRules::text(). Empty for fixed buckets, for UTC, and after follow_system_zone().
     [[nodiscard]] Bytes zone_rules() const;
+    // For a rule from version 0.1.0, which could not load it again with zone rules. Each host then uses its own database.
+    void follow_system_zone() { follows_system_zone_ = true; }
     // As parse() accepts it.
     [[nodiscard]] std::string duration_text() const;
 
@@ -76,6 +78,7 @@ class Bucketing {
     std::int64_t first_period_ = 0;    // of the bucket with index 0
     std::int32_t offset_seconds_ = 0;  // from the start of a period to the start of a bucket, in local time
     BucketUnit unit_ = BucketUnit::millisecond;
+    bool follows_system_zone_ = false;
 };
 
 }  // namespace keel::timeseries

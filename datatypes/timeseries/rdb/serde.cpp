@@ -170,6 +170,7 @@ Status load_rule(ModuleLoader& in, Layout layout, Rule& rule) {
         KEEL_TRY(rule.state, load_redis_state(rule.aggregator, in));
     }
     KEEL_TRY(rule.bucketing, Bucketing::make(unit, length, alignment, zone, zone_rules));
+    if (zone_rules.empty()) rule.bucketing.follow_system_zone();
     // An aligned first bucket can start before 1970.
     if (open_start != kNoOpenBucket) rule.open = rule.bucketing.bucket_of(std::max<Timestamp>(open_start, 0));
     if (!rule.open || !has_samples || !rule.state.has_value(rule.aggregator)) rule.state = {};
