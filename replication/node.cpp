@@ -125,6 +125,8 @@ void Node::on_record(Bytes text) {
         consistency_.on_status(text);
     } else if (kind == "settings") {
         host_.on_primary_profile(text, true);
+    } else if (kind == "stall") {
+        stall_notice_.set(text == "begin", clock_.steady_us());
     } else if (kind == "verify") {
         host_.on_verify_query(text);
     } else if (kind == "failover") {

@@ -88,7 +88,7 @@ void Node::check_heartbeat() {
         voters_.has_list() ? 1000 * election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms) : 0;
     const std::int64_t silence_us = clock_.steady_us() - link_.heard_us();
     const bool applies = timeout_us > 0 && has_primary_link() && consistency_.has_heartbeats();
-    if (!applies || silence_us < timeout_us / 4 || link_.stored_bytes() > 0) {
+    if (!applies || silence_us < timeout_us / 4 || link_.stored_bytes() > 0 || is_primary_busy()) {
         silent_ticks_ = 0;
         return;
     }

@@ -230,6 +230,13 @@ void History::drop_cells(Key& key) {
     key.increments.reset();
 }
 
+std::optional<std::size_t> History::cells_of_late_clear(const Stamp& stamp, const Change& change) const {
+    const Key* const key = change.op == Op::ttl ? nullptr : keys_.find(change.key, hash_bytes(change.key));
+    if (key == nullptr || !key->members || (change.has_cell() && change.type == key->type)) return std::nullopt;
+    const Stamp& place = change.op == Op::expire ? change.place : stamp;
+    return place >= key->floor && place < key->last ? std::optional{key->members->size()} : std::nullopt;
+}
+
 Stamp History::last_place(Bytes name) const {
     const Key* const key = keys_.find(name, hash_bytes(name));
     return key == nullptr ? Stamp{} : std::max({key->floor, key->last, key->expiry_stamp});

@@ -55,6 +55,8 @@ class History {
 
     // O(log cells), amortized. But the first late clear of a collection visits all its cells.
     Outcome merge(const Stamp& stamp, const Change& change, Data* data);
+    // If merge() would clear only a part of a collection: how many of its cells have a history.
+    [[nodiscard]] std::optional<std::size_t> cells_of_late_clear(const Stamp& stamp, const Change& change) const;
     // Before merges of these keys.
     void prefetch(std::span<const Bytes> keys) const;
     // Not set if the key has no history.

@@ -146,33 +146,35 @@ std::string Frame::compressed() const {
 
 Sender::Sender(const Greeting& receiver) : known_(receiver.vector) { known_.raise(Stamp{kMaxTime, receiver.site}); }
 
-bool Sender::append_records(Frame& frame, const Journal& journal, const JournalMark& durable, Fetch fetch) {
+const Chunk* Sender::next_chunk(const Journal& journal, const JournalMark& durable) {
     constexpr int kMaxSkippedChunks = 256;
     position_ = std::max(position_, journal.begin());
     for (int skipped = 0; has_more(durable) && skipped < kMaxSkippedChunks; ++skipped) {
         const Chunk& chunk = *journal.chunk_at(position_);
-        const std::uint64_t end = std::min(chunk.end, durable.position);  // invariant 1
-        if (known_.covers(chunk.last)) {
-            position_ = end;
-            continue;
-        }
-        const ChunkBytes bytes = chunk.bytes != nullptr ? chunk.bytes : fetch(chunk);
-        if (bytes == nullptr) return false;
-        const auto unsent = [&](Bytes records) { return records.substr(position_ - chunk.begin, end - position_); };
-        const auto is_known = [this](const Stamp& stamp) { return known_.covers(stamp); };
-        if (chunk.bytes != nullptr) {
-            append_unknown(frame.bytes, unsent(*bytes));
-        } else if (position_ == chunk.begin && end == chunk.end &&
-                   std::ranges::none_of(chunk.last.stamps(), is_known)) {
-            frame.spilled = bytes;
-        } else {
-            const Result<std::string> records = decompress(*bytes);
-            KEEL_CHECK(records.has_value());  // its checksum was verified
-            append_unknown(frame.bytes, unsent(*records));
-        }
-        position_ = end;
-        break;
+        if (!known_.covers(chunk.last)) return &chunk;
+        position_ = std::min(chunk.end, durable.position);
     }
+    return nullptr;
+}
+
+bool Sender::append_records(Frame& frame, const Journal& journal, const JournalMark& durable, Fetch fetch) {
+    const Chunk* const chunk = next_chunk(journal, durable);
+    if (chunk == nullptr) return true;
+    const std::uint64_t end = std::min(chunk->end, durable.position);  // invariant 1
+    const ChunkBytes bytes = chunk->bytes != nullptr ? chunk->bytes : fetch(*chunk);
+    if (bytes == nullptr) return false;
+    const auto unsent = [&](Bytes records) { return records.substr(position_ - chunk->begin, end - position_); };
+    const auto is_known = [this](const Stamp& stamp) { return known_.covers(stamp); };
+    if (chunk->bytes != nullptr) {
+        append_unknown(frame.bytes, unsent(*bytes));
+    } else if (position_ == chunk->begin && end == chunk->end && std::ranges::none_of(chunk->last.stamps(), is_known)) {
+        frame.spilled = bytes;
+    } else {
+        const Result<std::string> records = decompress(*bytes);
+        KEEL_CHECK(records.has_value());  // its checksum was verified
+        append_unknown(frame.bytes, unsent(*records));
+    }
+    position_ = end;
     return true;
 }
 
@@ -231,7 +233,7 @@ Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limi
         bool is_prepared = true;
         for (ChangeReader reader{record}; const Change* const change = reader.next();) {
             if (!is_shared(group, change->key)) return kInvalidRecord;
-            is_prepared = prepare(change->key) && is_prepared;
+            is_prepared = prepare(record, *change) && is_prepared;
         }
         if (!is_prepared) return Step::waits;
         KEEL_TRY(site.merge(record, data, limits.now_ms));

@@ -64,6 +64,8 @@ class Sender {
 
     // The receiver has these records, and cannot lose them. They must be from a frame that continues() its greeting.
     void skip(const VersionVector& known) { known_.raise(known); }
+    // Skips some chunks that the receiver has. Returns the first other one, if it has reached it.
+    const Chunk* next_chunk(const Journal& journal, const JournalMark& durable);
     // Appends the next records, from one chunk at most. Returns false if it waits for `fetch`.
     bool append_records(Frame& frame, const Journal& journal, const JournalMark& durable, Fetch fetch);
     [[nodiscard]] bool has_more(const JournalMark& durable) const { return position_ < durable.position; }
@@ -82,8 +84,8 @@ class Receiver {
         UnixMs now_ms;
         std::int64_t max_skew_ms;
     };
-    // Whether the key may be changed now.
-    using Prepare = absl::FunctionRef<bool(Bytes key)>;
+    // Whether the change may be made now.
+    using Prepare = absl::FunctionRef<bool(const Record&, const Change&)>;
     enum class Step : std::uint8_t { merged, duplicate, waits };
 
     explicit Receiver(std::string sender_name) : sender_name_(std::move(sender_name)) {}

@@ -4,12 +4,13 @@
 #include <fmt/core.h>
 
 #include "protocol/base/log.h"
+#include "replication/sites/compression.h"
 #include "server/core/scheduler.h"
 
 namespace keel::sites {
 
-InboundLink::InboundLink(const Dependencies& deps, SitePeer peer)
-    : deps_(deps), peer_(std::move(peer)), servers_(peer_.addresses.size()) {}
+InboundLink::InboundLink(const Dependencies& deps, StallAnnouncer& stalls, SitePeer peer)
+    : deps_(deps), stalls_(stalls), peer_(std::move(peer)), servers_(peer_.addresses.size()) {}
 
 void InboundLink::poll(const Site& site, std::int64_t now_us) {
     if (receiver_ && receiver_->has_records()) return;
@@ -24,7 +25,8 @@ void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t 
         connection = std::make_unique<PeerConnection>(deps_, peer_.addresses[index]);
         connection->send({"SITELINK", "FOLLOW", Greeting::of(site, site.group().vector()).encode()});
     }
-    const Result<std::optional<std::string>> reply = connection->receive(now_us);
+    Result<std::optional<std::string>> reply = std::exchange(servers_[index].frame, std::nullopt);
+    if (!*reply) reply = connection->receive(now_us);
     if (!reply) {
         const Bytes error = reply.error().text();
         if (error.starts_with(kRefusedCode)) return fail(index, LinkState::stopped, error.substr(kRefusedCode.size()));
@@ -32,12 +34,18 @@ void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t 
                     error.substr(error.starts_with(kUnavailableCode) ? kUnavailableCode.size() : 0));
     }
     if (!*reply) return;
+    if (declared_bytes(**reply).value_or(0) >= kStallBytes && !stalls_.may_stall()) {
+        servers_[index].frame = *std::move(reply);
+        servers_[index].retry_us = now_us + StallAnnouncer::kRetryUs;
+        return;
+    }
     if (!receiver_) receiver_.emplace(peer_.name);
     primary_ = index;
     if (const Status taken = take_frame(site, **reply); !taken)
         return fail(index, LinkState::stopped, taken.error().text());
     for (Candidate& server : servers_) {
         server.error.clear();
+        server.frame.reset();
         if (server.connection != connection) server.connection.reset();
     }
 }
@@ -63,11 +71,28 @@ void InboundLink::merge_some(Site& site, SharedData& data) {
     }
 }
 
+Result<Receiver::Step> InboundLink::try_merge(Site& site, SharedData& data) {
+    // Even the check of such a record is too slow to repeat every millisecond.
+    if (is_merge_slow_ && !stalls_.may_stall()) return Receiver::Step::waits;
+    is_merge_slow_ = false;
+    std::uint64_t changes = 0;
+    const auto prepare = [&](const Record& record, const Change& change) {
+        const bool is_prepared = data.prepare(change.key);
+        if (is_merge_slow_) return is_prepared;
+        const std::optional<std::size_t> cells = site.history().cells_of_late_clear(record.stamp, change);
+        changes += cells ? *cells + data.member_count(change.key).value_or(kStallChanges) : 1;
+        is_merge_slow_ = changes >= kStallChanges || record.bytes.size() >= kStallBytes;
+        return is_prepared && (!is_merge_slow_ || stalls_.may_stall());
+    };
+    Result<Receiver::Step> step =
+        receiver_->step(site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms}, prepare);
+    is_merge_slow_ = is_merge_slow_ && step && *step == Receiver::Step::waits;
+    return step;
+}
+
 bool InboundLink::merge_next(Site& site, SharedData& data) {
     if (!receiver_->has_records()) return false;
-    const Result<Receiver::Step> step =
-        receiver_->step(site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms},
-                        [&data](Bytes key) { return data.prepare(key); });
+    const Result<Receiver::Step> step = try_merge(site, data);
     data.flush();
     if (!step) {
         fail(primary_, LinkState::stopped, step.error().text());
@@ -109,7 +134,10 @@ void InboundLink::set_state(LinkState state, std::string cause) {
 
 std::uint64_t InboundLink::buffer_bytes() const {
     std::uint64_t bytes = receiver_ ? receiver_->memory_bytes() : 0;
-    for (const Candidate& server : servers_) bytes += server.connection ? server.connection->buffer_bytes() : 0;
+    for (const Candidate& server : servers_) {
+        if (server.connection) bytes += server.connection->buffer_bytes();
+        if (server.frame) bytes += server.frame->capacity();
+    }
     return bytes;
 }
 
@@ -117,9 +145,9 @@ std::int64_t InboundLink::next_work_us(std::int64_t now_us) const {
     if (receiver_ && receiver_->has_records()) return std::max(now_us, merge_retry_us_);
     std::int64_t next_us = kNeverUs;
     for (const Candidate& server : servers_) {
-        if (server.connection != nullptr)
+        if (server.connection != nullptr && !server.frame)
             next_us = std::min(next_us, server.connection->has_input() ? now_us : server.connection->timeout_us());
-        else if (!receiver_)
+        else if (!receiver_ || server.frame)
             next_us = std::min(next_us, server.retry_us);
     }
     return next_us;

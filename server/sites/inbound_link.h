@@ -17,6 +17,7 @@
 #include "replication/sites/link.h"
 #include "server/sites/peer_connection.h"
 #include "server/sites/shared_data.h"
+#include "server/sites/stall_announcer.h"
 
 namespace keel::sites {
 
@@ -24,7 +25,7 @@ enum class LinkState : std::uint8_t { down, up, stopped };
 
 class InboundLink {
   public:
-    InboundLink(const Dependencies& deps, SitePeer peer);
+    InboundLink(const Dependencies& deps, StallAnnouncer& stalls, SitePeer peer);
 
     // Connects, and reads the next frame if the last one is merged.
     void poll(const Site& site, std::int64_t now_us);
@@ -46,15 +47,18 @@ class InboundLink {
         std::unique_ptr<PeerConnection> connection;
         std::int64_t retry_us = 0;
         std::string error;
+        std::optional<std::string> frame{};  // a large one, until the replicas expect the stall
     };
 
     void poll_server(std::size_t index, const Site& site, std::int64_t now_us);
     Status take_frame(const Site& site, Bytes compressed);
+    Result<Receiver::Step> try_merge(Site& site, SharedData& data);
     bool merge_next(Site& site, SharedData& data);
     void fail(std::size_t index, LinkState state, Bytes cause);
     void set_state(LinkState state, std::string cause);
 
     const Dependencies& deps_;
+    StallAnnouncer& stalls_;
     const SitePeer peer_;
     std::vector<Candidate> servers_;    // by address
     std::optional<Receiver> receiver_;  // while it has a connection to the primary,
@@ -64,6 +68,7 @@ class InboundLink {
     std::string cause_ = "connecting";
     std::size_t stopped_by_ = 0;
     std::int64_t merge_retry_us_ = 0;
+    bool is_merge_slow_ = false;  // of the record that waits
     std::uint64_t received_bytes_ = 0;
 };
 

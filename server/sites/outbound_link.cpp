@@ -30,7 +30,20 @@ std::int64_t OutboundLink::next_work_us(const JournalMark& durable, std::int64_t
     constexpr std::size_t kMaxUnsentBytes = std::size_t{256} << 10;
     const Session* const client = session();
     if (client == nullptr || client->output.bytes() > kMaxUnsentBytes) return kNeverUs;
-    return sender_.has_more(durable) && !read_ahead_.is_waiting() ? now_us : keepalive_us_;
+    return sender_.has_more(durable) && !read_ahead_.is_waiting() ? std::max(now_us, retry_us_) : keepalive_us_;
+}
+
+// Returns false if it waits for the replicas or the disk.
+bool OutboundLink::append_records(Frame& frame, const Journal& journal, const JournalMark& durable,
+                                  JournalSpill& spill) {
+    const Chunk* const next = sender_.next_chunk(journal, durable);
+    if (next == nullptr) return true;
+    if (next->end - next->begin >= kStallBytes && !stalls_.may_stall()) {
+        retry_us_ = deps_.clock.steady_us() + StallAnnouncer::kRetryUs;
+        return false;
+    }
+    const auto fetch = [&](const Chunk& chunk) { return read_ahead_.fetch(spill, journal, chunk); };
+    return sender_.append_records(frame, journal, durable, fetch);
 }
 
 void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Bytes complaint, JournalSpill& spill) {
@@ -39,8 +52,7 @@ void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Byte
     Greeting greeting = Greeting::of(site, durable.vector);
     greeting.complaint = complaint;
     Frame frame{greeting.encode()};
-    const auto fetch = [&](const Chunk& chunk) { return read_ahead_.fetch(spill, site.journal(), chunk); };
-    if (!sender_.append_records(frame, site.journal(), durable, fetch)) {
+    if (!append_records(frame, site.journal(), durable, spill)) {
         if (!read_ahead_.error().empty()) return end(kRefusedCode, read_ahead_.error());
         if (now_us < keepalive_us_) return;
     }

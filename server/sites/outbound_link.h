@@ -7,6 +7,7 @@
 #include "replication/sites/link.h"
 #include "server/sites/dependencies.h"
 #include "server/sites/read_ahead.h"
+#include "server/sites/stall_announcer.h"
 
 namespace keel {
 class Session;
@@ -19,8 +20,8 @@ void write_frame(const Dependencies& deps, Session& client, Bytes frame);
 
 class OutboundLink {
   public:
-    OutboundLink(const Dependencies& deps, std::uint64_t session_id, const Greeting& receiver)
-        : deps_(deps), session_id_(session_id), receiver_(receiver), sender_(receiver) {}
+    OutboundLink(const Dependencies& deps, StallAnnouncer& stalls, std::uint64_t session_id, const Greeting& receiver)
+        : deps_(deps), stalls_(stalls), session_id_(session_id), receiver_(receiver), sender_(receiver) {}
 
     // Null once the connection has ended.
     [[nodiscard]] Session* session() const;
@@ -35,12 +36,16 @@ class OutboundLink {
     void end(Bytes code, Bytes cause) const;
 
   private:
+    bool append_records(Frame& frame, const Journal& journal, const JournalMark& durable, JournalSpill& spill);
+
     const Dependencies& deps_;
+    StallAnnouncer& stalls_;
     const std::uint64_t session_id_;
     const Greeting receiver_;
     Sender sender_;
     ReadAhead read_ahead_;
     std::int64_t keepalive_us_ = 0;
+    std::int64_t retry_us_ = 0;
 };
 
 }  // namespace keel::sites

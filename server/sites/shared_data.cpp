@@ -73,6 +73,13 @@ bool SharedData::prepare(Bytes key) {
     return deps_.keyspace.views.databases == 0 || (db.prepare_write(Key{key}) && prepare_feed_for_write(db, key));
 }
 
+std::optional<std::size_t> SharedData::member_count(Bytes key) const {
+    const Entry* const entry = stored_entry(deps_.keyspace, key);
+    if (entry == nullptr || entry->logical_type() == Type::string) return 0;
+    if (entry->is_cold()) return std::nullopt;
+    return type_ops(entry->type()).count(entry->value());
+}
+
 Command* SharedData::find_command(Bytes name) const {
     const auto is_meant = [name](const auto& command) { return equal_nocase(command->spec().name, name); };
     Command* const named = cx_.registry.find(name);

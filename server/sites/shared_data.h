@@ -30,6 +30,8 @@ class SharedData final : public Data {
 
     // False if a write to the key must wait for a snapshot or a sliced command.
     [[nodiscard]] bool prepare(Bytes key);
+    // Unknown for a cold value.
+    [[nodiscard]] std::optional<std::size_t> member_count(Bytes key) const;
     // Runs and propagates a command in database 0. Its name is in upper case, and ignores rename-command.
     Status run(std::span<const Bytes> arguments);
     // Runs the batch, if there is one. Call it after each record.

@@ -19,13 +19,13 @@ void SiteLinks::configure() {
     inbound_.remove_if([&](const InboundLink& link) { return !is_wanted(link.peer()); });
     for (const SitePeer& peer : peers) {
         if (is_wanted(peer) && std::ranges::count(inbound_, peer, &InboundLink::peer) == 0)
-            inbound_.emplace_back(deps_, peer);
+            inbound_.emplace_back(deps_, stalls_, peer);
     }
 }
 
 void SiteLinks::add_outbound(const Session& session, const Greeting& receiver) {
     outbound_.remove_if([&session](const OutboundLink& link) { return link.session() == &session; });
-    outbound_.emplace_back(deps_, session.id, receiver);
+    outbound_.emplace_back(deps_, stalls_, session.id, receiver);
 }
 
 void SiteLinks::end_outbound(Bytes cause) const {
@@ -59,7 +59,7 @@ bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill) {
     buffer_bytes_ = 0;
     for (const InboundLink& link : inbound_) buffer_bytes_ += link.buffer_bytes();
     for (const OutboundLink& link : outbound_) buffer_bytes_ += link.buffer_bytes();
-    return has_output;
+    return stalls_.flush() || has_output;
 }
 
 void SiteLinks::send_frame(OutboundLink& link, JournalSpill& spill) {

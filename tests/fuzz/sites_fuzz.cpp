@@ -41,7 +41,8 @@ void receive(Site& site, std::string frame) {
     DiscardedData data;
     Receiver receiver{"b"};
     if (!receiver.take_frame(site, std::move(frame))) return;
-    while (receiver.has_records() && receiver.step(site, data, {0, ms_of(kMaxTime)}, [](Bytes) { return true; })) {
+    const auto prepare = [](const auto&... /*change*/) { return true; };
+    while (receiver.has_records() && receiver.step(site, data, {0, ms_of(kMaxTime)}, prepare)) {
     }
 }
 

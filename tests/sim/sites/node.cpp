@@ -127,7 +127,7 @@ Status Node::merge_next(Receiver& receiver) {
     const bool knew_sender = group().find(receiver.sender().site) != nullptr;
     const std::uint64_t conflicts = site_->conflicts().total();
     ModelKeys data{run_, keys_};
-    const auto prepare = [this](Bytes /*key*/) { return !run_.one_in(30); };
+    const auto prepare = [this](const auto&... /*change*/) { return !run_.one_in(30); };
     KEEL_TRY(const Receiver::Step step, receiver.step(*site_, data, {now_ms(), kMaxSkewMs}, prepare));
     if (step == Receiver::Step::duplicate) run_.count("duplicates");
     if (step != Receiver::Step::merged) return {};

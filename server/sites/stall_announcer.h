@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Tells the replicas before one large record blocks the event loop (replication/stall_notice.h). Otherwise each new
+// primary would start on the same record, and be replaced before it has finished.
+//
+//     may_stall(): false ─ flush() ─> announced ─ acknowledged ─> may_stall(): true ─ flush() ─> ended
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "server/sites/dependencies.h"
+
+namespace keel::sites {
+
+// Smaller steps need no announcement.
+inline constexpr std::uint64_t kStallChanges = 20'000;
+inline constexpr std::uint64_t kStallBytes = std::uint64_t{16} << 20;
+
+class StallAnnouncer {
+  public:
+    static constexpr std::int64_t kRetryUs = 1000;
+
+    explicit StallAnnouncer(const Dependencies& deps) : deps_(deps) {}
+
+    // Whether long work may run in this iteration. If not, ask again after kRetryUs.
+    [[nodiscard]] bool may_stall();
+    // After that work, outside a unit of the stream. Returns true if it has written to the stream.
+    bool flush();
+
+  private:
+    struct Notice {
+        std::uint64_t offset;
+        std::int64_t sent_us;
+        bool is_used = false;
+    };
+
+    [[nodiscard]] bool is_acknowledged() const;
+    void write_record(Bytes state);
+
+    const Dependencies& deps_;
+    std::optional<Notice> notice_;
+    std::uint64_t overdue_offset_ = 0;  // a replica that has not reached it delays no further work
+    bool is_wanted_ = false;
+};
+
+}  // namespace keel::sites

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""A record that blocks a site's primary must not cause a failover: each successor would be blocked by it too."""
+import contextlib
+import time
+
+import pytest
+
+from group import call, replication, together
+from keel import keel_only, stopped, wait_for
+from site_harness import SiteGroup, next_millisecond
+
+pytestmark = keel_only
+
+MANY_MEMBERS = ["SADD", "s:k", *range(30_000)]
+LARGE_VALUE = ["SET", "s:k", "x" * (17 << 20)]
+
+
+@pytest.fixture
+def group(start):
+    sites = SiteGroup(start)
+    sites.add(voters=3)
+    sites.add()
+    return sites.form()
+
+
+def is_candidate(replica):
+    return replication(replica)["slave_priority"] != "0"
+
+
+@contextlib.contextmanager
+def announced_stall(site):
+    """The block causes it. A stopped voter makes the primary wait after the announcement."""
+    primary, voter, slow_voter = site.servers
+    with stopped(slow_voter):
+        yield
+        wait_for(lambda: not is_candidate(voter), what="the announcement")
+        with stopped(primary):
+            assert call(voter, "CONFIG", "SET", "consistency-election-timeout", 500) == "OK"
+            time.sleep(1.5)
+            assert replication(voter)["master_link_status"] == "up"
+            assert call(voter, "CONFIG", "SET", "consistency-election-timeout", 0) == "OK"
+
+
+@pytest.mark.parametrize("writer, command", [(1, MANY_MEMBERS), (1, LARGE_VALUE), (0, LARGE_VALUE)], ids=["merge", "receive", "send"])
+def test_voters_wait_for_a_large_record(group, writer, command):
+    with announced_stall(group[0]):
+        group[writer](*command)
+    assert list(group.converge()) == [b"s:k"]
+
+
+@pytest.mark.parametrize("command", ["DEL s:k", "SET s:k 1"])
+def test_voters_wait_for_a_small_record_that_clears_most_of_a_large_key(group, command):
+    eu, us = group
+    eu(*MANY_MEMBERS)
+    group.converge()
+    group.wait_until_stable()
+    with announced_stall(eu), group.partitioned():
+        us.run(command)
+        next_millisecond()
+        eu.run("SADD s:k later")
+    assert group.converge()[b"s:k"].value == {b"later"}
+
+
+def test_a_silent_primary_is_replaced_after_the_merge(group):
+    eu, us = group
+    us(*MANY_MEMBERS)
+    group.converge()
+    primary, *voters = eu.servers
+    together(*eu.servers)
+    with stopped(primary):
+        assert all(map(is_candidate, voters))
+        for voter in voters:
+            assert call(voter, "CONFIG", "SET", "consistency-election-timeout", 2000) == "OK"
+        wait_for(lambda: any(replication(voter)["role"] == "master" for voter in voters))
+
+
+def test_a_crash_ends_the_announcement(group):
+    eu, us = group
+    _, voter, slow_voter = eu.servers
+    with stopped(slow_voter):
+        us(*MANY_MEMBERS)
+        wait_for(lambda: not is_candidate(voter))
+        eu.kill()
+    wait_for(lambda: is_candidate(voter))
+    eu.promote(voter)
+    assert len(group.converge()[b"s:k"].value) == 30_000
+
+
+def test_a_hung_replica_does_not_stop_large_records(group):
+    eu, us = group
+    with stopped(eu.servers[2]):
+        for key in range(8):
+            us("SADD", f"s:{key}", *range(30_000))
+        assert len(group.converge()) == 8
+
+
+def test_a_paused_site_sends_a_large_record(group):
+    eu, us = group
+    with group.partitioned():
+        assert eu(*LARGE_VALUE) == "OK"
+        assert eu("WAITAOF", 1, 2, 0) == [1, 2]
+        eu.run("CLIENT PAUSE 600000 WRITE")
+    wait_for(lambda: us("EXISTS", "s:k"))
+    eu.run("CLIENT UNPAUSE")
