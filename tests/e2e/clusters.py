@@ -51,6 +51,8 @@ def binary(kind):
 
 def start_node(start, kind="keel", config=None, cable=None, surroundings=(), **more):
     directives = dict(CONFIG, port=free_node_port(), **(config or {}))
+    if keel.tls_by_default() and not cable:
+        directives.setdefault("tls-cluster", "yes")  # for MIGRATE too
     if cable:
         directives.update(IN_NETWORK)
         surroundings = [cable, *surroundings]

@@ -6,7 +6,7 @@ import ssl
 import threading
 import time
 
-from keel import PATIENCE, wait_for
+from keel import PATIENCE, info_of, wait_for
 from resp import Closed, Error
 
 # A replica asks again at most every second, and a snapshot begins within a tenth of one.
@@ -70,11 +70,15 @@ def together(first, *others, seconds=20):
     linked(*others, seconds=seconds)
 
     def are():
-        here = position(first)
-        return all(position(other) == here for other in others) and position(first) == here
+        # Connects first: TLS handshakes can take longer than the pause between the heartbeats of a site.
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(server.client()) for server in (first, *others)]
+            reports = [info_of(client, "replication") for client in clients + clients[:1]]
+        return len({(report["master_replid"], report["master_repl_offset"]) for report in reports}) == 1
 
     for _ in range(20):
-        wait_for(are, seconds, 0.05, "equal positions: %s" % [position(s) for s in (first,) + others])
+        wait_for(lambda: retry_if_disconnected(are), seconds, 0.05,
+                 "equal positions: %s" % [position(s) for s in (first,) + others])
         before = position(first)
         digests = {digest(server) for server in (first,) + others}
         if len(digests) == 1:

@@ -302,7 +302,7 @@ class Experiment:
         with self.server.client() as client, contextlib.suppress(Closed):
             sent = [["AUTH", "tenant", "any"], *before, arguments]
             client.send_raw(b"".join(encode(*one) for one in sent))
-            client.socket.shutdown(socket.SHUT_WR)
+            socket.socket.shutdown(client.socket, socket.SHUT_WR)  # the method of SSLSocket also ends decryption
             while True:
                 replies.append(client.read())
         return replies[1 + len(before):]

@@ -6,12 +6,13 @@ import random
 import pytest
 
 from clusters import Router, agreed, at, cluster, id_of, order, slot_of, start_again, stop
-from keel import config_get, stopped, tls_by_default, wait_for
+from keel import config_get, keel_only, stopped, wait_for
 from resp import Error
 from slot_migrations import begin, hold_snapshot, run, stored, wait_state
 
+pytestmark = keel_only
+
 ORDERED = {"namespace": "items item: ordered yes"}
-TRANSPORT = {"tls-cluster": "yes" if tls_by_default() else "no"}
 TAG = "{b}"  # in the first shard
 SLOT = slot_of(TAG)
 QUERIES = [line.split() for line in [
@@ -55,7 +56,7 @@ def setting(nodes, name, value):
 
 @pytest.fixture(scope="module")
 def shared(start_for_file):
-    config = {**ORDERED, **TRANSPORT, "cluster-node-timeout": 60000}
+    config = {**ORDERED, "cluster-node-timeout": 60000}
     return cluster(start_for_file, 3, 1, config=config), start_for_file(ORDERED)
 
 

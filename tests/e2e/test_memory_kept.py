@@ -271,6 +271,7 @@ def test_scripts_of_a_transaction_are_refused_alike(start):
     assert 5 < sum(done) < 15 and done == sorted(done, reverse=True)
 
 
+@keel_only
 def test_a_maxmemory_above_the_limit_of_the_cgroup_is_reported(start):
     server = start({"maxmemory": "2gb"}, surroundings=[MemoryLimit(megabytes=1024)])
     with server.client() as c:

@@ -16,9 +16,11 @@ import group
 import indexes
 import slot_migrations
 from clusters import id_of, order
-from keel import BINARY, plain_only, stopped, wait_for
+from keel import BINARY, keel_only, plain_only, stopped, wait_for
 from resp import Error
 from slot_migrations import SLOT, TAG, run
+
+pytestmark = keel_only
 
 CREATE = "FT.CREATE i SCHEMA t TEXT"
 EXISTS = Error("Index already exists")

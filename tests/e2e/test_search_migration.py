@@ -93,6 +93,7 @@ def test_a_temporary_index_of_redis_deletes_no_keys(start):
         assert run(c, "FT.DROPINDEX i", "FT.DROPINDEX j", "DBSIZE")[-1] == 3
 
 
+@plain_only
 def test_skipinitialscan_is_imported_but_not_sent_to_a_running_server(start, archive):
     base = snapshot(module_aux("ft_index0", 24, [index(24, "i", [TEXT], DEFAULT_FLAGS | 0x1000)]))
     server, destination = load_aof(lambda config: start({**SERVER_CONFIG, **config}), base, []), start()

@@ -6,7 +6,7 @@ import time
 
 from backups import SERVER_CONFIG, address
 from indexes import documents, names, run
-from keel import keel_only, wait_for
+from keel import keel_only, plain_only, wait_for
 from levels import code
 
 pytestmark = keel_only
@@ -71,6 +71,7 @@ def test_it_keeps_its_documents_while_a_failed_save_refuses_writes(start):
         assert size == 3
 
 
+@plain_only
 def test_a_slow_restore_copies_all_documents_but_not_the_index(start, archive):
     size = 40_000
     server, destination = start(SERVER_CONFIG), start()

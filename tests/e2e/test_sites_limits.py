@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from keel import hang_timeout, keel_only, wait_for
+from keel import hang_timeout, keel_only, plain_only, wait_for
 from levels import code, faulty_fsync
 from site_harness import form_group
 
@@ -97,6 +97,7 @@ def test_merges_wait_for_eviction(start):
         assert wait_for(keys_after_merge, 30, pause=0.002) < 130_000
 
 
+@plain_only
 def test_an_oversized_frame_stops_the_link(start):
     eu, us = form_group(start)
     # Three zstd frames that declare 1 GB each, with one empty block.

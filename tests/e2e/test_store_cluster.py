@@ -8,7 +8,7 @@ import clusters
 import slot_migrations
 from clusters import ask, id_of, order, slot_of
 from group import together
-from keel import keel_only, tls_by_default, wait_for
+from keel import keel_only, wait_for
 from levels import code
 from migrations import migrate_request, open_slot
 from model_store import BAD, BEHIND, THROUGH, Database, ModelConnector, disconnect, has_no_reply, marker, store_config
@@ -17,7 +17,6 @@ from played_connector import NEVER, store_line
 pytestmark = keel_only
 # s: write-behind, t: write-through, r: read-through, q: write-behind with a short timeout, h: write-behind hashes.
 CONFIG = {**store_config(BEHIND), "cluster-node-timeout": 60000, "cluster-allow-replica-migration": "no",
-          "tls-cluster": "yes" if tls_by_default() else "no",
           "backing-store": [store_line("s", f"delay {NEVER}", BEHIND), store_line("t", mode=THROUGH), store_line("r"),
                             store_line("q", "timeout 200", BEHIND), store_line("h", f"delay {NEVER} type hash", BEHIND)]}
 TAGS = (tag for tag in map("{{{}}}".format, itertools.count()) if slot_of(tag) < clusters.SLOTS // 2)

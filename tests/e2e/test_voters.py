@@ -293,8 +293,8 @@ def test_a_voter_that_lost_its_folder(start):
     before = replication(servers[0])["consistency_voter2"]
     servers[2].expect_exit = False
     servers[2].start()
-    wait_for(lambda: replication(servers[0])["consistency_voters"] == "3"
-             and replication(servers[0])["consistency_voter2"] != before, 20, 0.05, "a new voter in its place")
+    wait_for(lambda: (info := replication(servers[0]))["consistency_voters"] == "3"
+             and info["consistency_voter2"] != before, 20, 0.05, "a new voter in its place")
     with servers[0].client() as c:
         c("SET", "k", 1)
         assert c("WAIT", 2, 25000) == 2
