@@ -58,6 +58,11 @@ class ElectionTimer {
         return resync_us_ && clock_.steady_us() - *resync_us_ < kGraceUs;
     }
 
+    // The primary has announced work that blocks it, and that a successor would have to repeat
+    // (server/sites/stall_announcer.h). That holds until it reports the end, or its connection or its epoch ends.
+    void expect_stall(bool is_announced) { expects_stall_ = is_announced; }
+    [[nodiscard]] bool expects_stall() const { return expects_stall_; }
+
   private:
     std::int64_t random_below(std::int64_t limit) {
         return static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(limit)));
@@ -69,6 +74,7 @@ class ElectionTimer {
     std::int64_t started_us_ = 0;
     std::optional<std::int64_t> candidate_us_;
     std::optional<std::int64_t> resync_us_;
+    bool expects_stall_ = false;
 };
 
 }  // namespace keel::repl

@@ -113,6 +113,7 @@ void Node::on_record(Bytes text) {
         is_id(text)) {
         history_.note_part(std::string{text}, epoch, first);
         host_.on_new_id();
+        voters_.timer().expect_stall(false);
     } else if (kind == "time") {
         replicas_.time_records().on_record(text);
     } else if (kind == "voters") {
@@ -126,7 +127,7 @@ void Node::on_record(Bytes text) {
     } else if (kind == "settings") {
         host_.on_primary_profile(text, true);
     } else if (kind == "stall") {
-        stall_notice_.set(text == "begin", clock_.steady_us());
+        voters_.timer().expect_stall(text == "begin");
     } else if (kind == "verify") {
         host_.on_verify_query(text);
     } else if (kind == "failover") {

@@ -25,7 +25,6 @@
 #include "replication/history.h"
 #include "replication/replica_link.h"
 #include "replication/replicas.h"
-#include "replication/stall_notice.h"
 #include "replication/stream_reader.h"
 #include "replication/voter_group.h"
 
@@ -128,10 +127,6 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
 
     // `history`: what the snapshot says of it, if anything.
     void on_loaded(const Status& loaded, int db, const std::optional<History>& history = std::nullopt);
-    // It has announced a stall, and must not be replaced for its silence.
-    [[nodiscard]] bool is_primary_busy() const {
-        return has_primary_link() && stall_notice_.excuses_silence_since(link_.heard_us());
-    }
 
     // ---- Voters
 
@@ -213,7 +208,6 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     ReplicaLink link_;
     VoterGroup voters_;
     Consistency consistency_;
-    StallNotice stall_notice_;
     int silent_ticks_ = 0;  // since the primary was last heard
     bool is_replica_ = false;
     std::vector<std::string> redirected_;       // run ids of replicas that are to go,

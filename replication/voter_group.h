@@ -122,7 +122,9 @@ class VoterGroup final : private Election::Owner {
     // The primary has voters and this server has `consistency-voters 0`, so its promotion would bypass them.
     [[nodiscard]] bool is_outside_primary_group() const { return !active_ && primary_has_voters_; }
     // False for a replica that Sentinel must not promote.
-    [[nodiscard]] bool is_failover_candidate() const { return has_list() ? is_voter() : !is_outside_primary_group(); }
+    [[nodiscard]] bool is_failover_candidate() const {
+        return !timer_.expects_stall() && (has_list() ? is_voter() : !is_outside_primary_group());
+    }
 
     // ---- As a primary
 

@@ -34,7 +34,8 @@ void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t 
                     error.substr(error.starts_with(kUnavailableCode) ? kUnavailableCode.size() : 0));
     }
     if (!*reply) return;
-    if (declared_bytes(**reply).value_or(0) >= kStallBytes && !stalls_.may_stall()) {
+    servers_[index].sent_large_frame = declared_bytes(**reply).value_or(0) >= kStallBytes;
+    if (servers_[index].sent_large_frame && !stalls_.may_stall()) {
         servers_[index].frame = *std::move(reply);
         servers_[index].retry_us = now_us + StallAnnouncer::kRetryUs;
         return;
@@ -106,7 +107,9 @@ bool InboundLink::merge_next(Site& site, SharedData& data) {
 }
 
 void InboundLink::fail(std::size_t index, LinkState state, Bytes cause) {
-    const std::int64_t delay_us = state == LinkState::stopped ? 1'000'000 : 200'000;
+    // Each retry of a large frame stalls both sites.
+    const std::int64_t stopped_us = servers_[index].sent_large_frame ? 10'000'000 : 1'000'000;
+    const std::int64_t delay_us = state == LinkState::stopped ? stopped_us : 200'000;
     servers_[index] = {nullptr, deps_.clock.steady_us() + delay_us, std::string{cause}};
     receiver_.reset();
     if (state == LinkState::stopped) {

@@ -48,6 +48,7 @@ class InboundLink {
         std::int64_t retry_us = 0;
         std::string error;
         std::optional<std::string> frame{};  // a large one, until the replicas expect the stall
+        bool sent_large_frame = false;       // as its last one
     };
 
     void poll_server(std::size_t index, const Site& site, std::int64_t now_us);

@@ -59,7 +59,7 @@ bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill) {
     buffer_bytes_ = 0;
     for (const InboundLink& link : inbound_) buffer_bytes_ += link.buffer_bytes();
     for (const OutboundLink& link : outbound_) buffer_bytes_ += link.buffer_bytes();
-    return stalls_.flush() || has_output;
+    return has_output;
 }
 
 void SiteLinks::send_frame(OutboundLink& link, JournalSpill& spill) {

@@ -23,7 +23,8 @@ struct PeerStatus {
 
 class SiteLinks {
   public:
-    SiteLinks(const Dependencies& deps, Site& site) : deps_(deps), site_(site), durable_(deps), stalls_(deps) {}
+    SiteLinks(const Dependencies& deps, Site& site, StallAnnouncer& stalls)
+        : deps_(deps), site_(site), durable_(deps), stalls_(stalls) {}
 
     // Keeps an inbound link to each other active site that has a `site-peer` line.
     void configure();
@@ -56,7 +57,7 @@ class SiteLinks {
     const Dependencies& deps_;
     Site& site_;
     DurableJournal durable_;
-    StallAnnouncer stalls_;
+    StallAnnouncer& stalls_;
     std::list<InboundLink> inbound_;
     std::list<OutboundLink> outbound_;
     std::uint64_t buffer_bytes_ = 0;

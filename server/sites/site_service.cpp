@@ -45,7 +45,7 @@ Result<sites::SiteLinks*> SiteService::working_links() {
     // A loaded AOF need not be on disk. The fsync of this record covers it.
     site_->heartbeat(deps_.keyspace.now());
     site_.propagate_records();
-    links_.emplace(deps_, *site_).configure();
+    links_.emplace(deps_, *site_, stalls_).configure();
     return &*links_;
 }
 
@@ -96,7 +96,8 @@ sites::SiteTasks& SiteService::tasks() {
 }
 
 bool SiteService::work() {
-    const bool has_changed = is_active() && work_on_site();
+    bool has_changed = is_active() && work_on_site();
+    has_changed = stalls_.flush() || has_changed;
     if (!tasks_) return has_changed;
     tasks_->work();
     if (tasks_->empty()) tasks_.reset();

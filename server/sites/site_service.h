@@ -50,7 +50,7 @@ class SiteService {
 
     [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
     // False if the next two need not be called.
-    [[nodiscard]] bool has_work() const { return is_active() || tasks_ != nullptr; }
+    [[nodiscard]] bool has_work() const { return is_active() || tasks_ != nullptr || stalls_.is_active(); }
     // A background task of the Scheduler.
     bool work();
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
@@ -81,6 +81,7 @@ class SiteService {
     sites::SharedData data_;
     sites::WriteRecorder recorder_;
     sites::WriteGuard guard_;
+    sites::StallAnnouncer stalls_{deps_};
     std::optional<sites::SiteLinks> links_;
     std::unique_ptr<sites::SiteTasks> tasks_;  // null while there are none
     sites::GrowthForecast journal_growth_;

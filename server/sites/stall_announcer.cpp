@@ -9,25 +9,39 @@
 #include "protocol/resp/request_writer.h"
 #include "replication/node.h"
 #include "server/replication/replicator.h"
-#include "server/session/pause.h"
 #include "server/storage/command_stream.h"
 
 namespace keel::sites {
 
 bool StallAnnouncer::may_stall() {
-    constexpr std::int64_t kMaxWaitUs = repl::StallNotice::kLifetimeUs - 1'000'000;
-    // A pause keeps the offset constant, and must not keep the last writes from the other sites.
-    if (deps_.replicator.node().replicas().all().empty() || deps_.pause.active()) return true;
-    if (!notice_) {
+    constexpr std::int64_t kMaxWaitUs = 5'000'000;  // for the replicas outside the majority
+    const repl::Node& node = deps_.replicator.node();
+    const repl::VoterList& voters = node.voters().record().voters;
+    const std::size_t majority = node.voters().active() && voters.formed ? voters.majority() : 1;
+    const std::vector<std::uint64_t> sessions = online_sessions();
+    if (sessions.empty()) return majority == 1;
+    // A replica that has connected since may have started behind the announcement.
+    if (!notice_ || !std::ranges::includes(notice_->sessions, sessions)) {
         is_wanted_ = true;
         return false;
     }
+    notice_->asked_us = deps_.clock.steady_us();
+    if (std::cmp_less(1 + node.count_acked(notice_->offset, false), majority)) return false;
     if (!is_acknowledged()) {
-        if (deps_.clock.steady_us() - notice_->sent_us < kMaxWaitUs) return false;
+        if (notice_->asked_us - notice_->sent_us < kMaxWaitUs) return false;
         overdue_offset_ = notice_->offset;
     }
     notice_->is_used = true;
     return true;
+}
+
+std::vector<std::uint64_t> StallAnnouncer::online_sessions() const {
+    std::vector<std::uint64_t> sessions;
+    for (const repl::Replica* const replica : deps_.replicator.node().replicas().all()) {
+        if (replica->is_online()) sessions.push_back(replica->session);
+    }
+    std::ranges::sort(sessions);
+    return sessions;
 }
 
 bool StallAnnouncer::is_acknowledged() const {
@@ -37,16 +51,18 @@ bool StallAnnouncer::is_acknowledged() const {
 }
 
 bool StallAnnouncer::flush() {
-    if ((!notice_ && !is_wanted_) || deps_.pause.active()) return false;
+    constexpr std::int64_t kMaxIdleUs = 2'000'000;  // a merge that waits for memory asks once a second
+    if (!notice_ && !is_wanted_) return false;
+    const repl::Node& node = deps_.replicator.node();
     const std::int64_t now_us = deps_.clock.steady_us();
     if (std::exchange(is_wanted_, false)) {
         write_record("begin");
-        notice_ = Notice{deps_.replicator.node().history().offset(), now_us};
+        notice_ = Notice{node.history().offset(), now_us, now_us, online_sessions()};
         deps_.replicator.ask_for_acks();
         return true;
     }
-    if (!notice_->is_used && now_us - notice_->sent_us < repl::StallNotice::kLifetimeUs) return false;
-    write_record("end");
+    if (!notice_->is_used && now_us - notice_->asked_us < kMaxIdleUs) return false;
+    write_record("end");  // does nothing on a replica
     notice_.reset();
     return true;
 }

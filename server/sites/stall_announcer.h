@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Tells the replicas before one large record blocks the event loop (replication/stall_notice.h). Otherwise each new
-// primary would start on the same record, and be replaced before it has finished.
+// Tells the replicas before one large record blocks the event loop (ElectionTimer::expect_stall). Otherwise each
+// new primary would start on the same record, and be replaced before it has finished.
 //
 //     may_stall(): false ─ flush() ─> announced ─ acknowledged ─> may_stall(): true ─ flush() ─> ended
+//
+// Invariants:
+//   1. With voters, the work starts only when a majority has the announcement.
+//   2. While this server stays primary, each announcement gets its end, even if the work is given up.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "server/sites/dependencies.h"
 
@@ -27,14 +32,18 @@ class StallAnnouncer {
     [[nodiscard]] bool may_stall();
     // After that work, outside a unit of the stream. Returns true if it has written to the stream.
     bool flush();
+    [[nodiscard]] bool is_active() const { return notice_.has_value(); }
 
   private:
     struct Notice {
         std::uint64_t offset;
         std::int64_t sent_us;
+        std::int64_t asked_us;
+        std::vector<std::uint64_t> sessions;  // of the online replicas, sorted
         bool is_used = false;
     };
 
+    [[nodiscard]] std::vector<std::uint64_t> online_sessions() const;
     [[nodiscard]] bool is_acknowledged() const;
     void write_record(Bytes state);
 

@@ -102,3 +102,31 @@ def test_a_paused_site_sends_a_large_record(group):
         eu.run("CLIENT PAUSE 600000 WRITE")
     wait_for(lambda: us("EXISTS", "s:k"))
     eu.run("CLIENT UNPAUSE")
+
+
+def test_a_large_merge_waits_for_a_majority_of_the_voters(group):
+    """As after a promotion, when the other site can connect before they do."""
+    eu, us = group
+    _, *voters = eu.servers
+    eu.run("DEBUG PAUSE-CRON 1")  # so that it does not notice the loss of its majority
+    with stopped(voters[0]), stopped(voters[1]):
+        eu.run("CLIENT KILL TYPE replica")
+        received = eu.info()["peers"]["us"]["received_bytes"]
+        us(*MANY_MEMBERS)
+        wait_for(lambda: eu.info()["peers"]["us"]["received_bytes"] > received + 5000)
+        time.sleep(0.5)
+        assert eu("EXISTS", "s:k") == 0
+    eu.run("DEBUG PAUSE-CRON 0")
+    assert len(group.converge()[b"s:k"].value) == 30_000
+
+
+@pytest.mark.parametrize("command", ["SITE LEAVE", "CLIENT PAUSE 600000 WRITE"])
+def test_the_announcement_ends_without_a_merge(group, command):
+    eu, us = group
+    _, voter, slow_voter = eu.servers
+    with stopped(slow_voter):
+        us(*MANY_MEMBERS)
+        wait_for(lambda: not is_candidate(voter))
+        eu.run(command)
+        wait_for(lambda: is_candidate(voter))
+    eu.run("CLIENT UNPAUSE")
