@@ -44,7 +44,7 @@ def test_a_group_is_upgraded_under_load(start, persistence):
     assert syncs(second)[0] == 0, "nobody needed a snapshot after the promotion"
 
 
-@pytest.mark.skipif("KEEL_OLDER_VOTER" not in os.environ, reason="no older program: KEEL_OLDER_VOTER")
+@pytest.mark.skipif(bool(OLDER) and "KEEL_OLDER_VOTER" not in os.environ, reason="no older program: KEEL_OLDER_VOTER")
 @pytest.mark.parametrize("persistence", [{"save": "3600 1"}, {"appendonly": "yes"}])
 def test_an_older_replica_loads_existing_rules_with_a_time_zone(start, persistence):
     older = os.environ["KEEL_OLDER_VOTER"]
