@@ -53,6 +53,7 @@ class Connector:
         return done
 
     def start(self):
+        self.earlier_log = self.log()
         with self.output.open("ab") as log:
             self.process = subprocess.Popen([PROGRAM, self.config], stdout=log, stderr=log, preexec_fn=keel._die_with_parent)
         self.pid = self.process.pid
@@ -81,7 +82,9 @@ class Connector:
     def close(self):
         if self.process:
             self.process.terminate()
-            assert self.process.wait(30) == 0, self.log()
+            status = self.process.wait(30)
+            # A process that has logged nothing may not handle signals yet.
+            assert status == 0 or (status == -signal.SIGTERM and self.log() == self.earlier_log), (status, self.log())
         assert not any(text in self.log() for text in (PASSWORD, *keel.REPORTS)), self.log()
 
 
