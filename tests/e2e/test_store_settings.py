@@ -131,14 +131,12 @@ def test_a_store_is_added_to_a_running_cluster(start):
     source, target = clusters.cluster(start, 2, config=AOF)
     key, database = "s:" + slot_migrations.TAG, Database()
     database.rows[key] = b"10"
-    for node in (source, target):
+    for node, mismatches in ((source, "1"), (target, "0")):
         configure(node, store_line("s", f"delay {NEVER}", BEHIND))
+        wait_for(lambda count=mismatches: all(n.info("settings")["settings_mismatches"] == count for n in (source, target)))
     first, second = (ModelConnector(node, database).ready() for node in (source, target))
     assert first("INCR", key) == 11
-    wait_for(lambda: clusters.ask(source, "MIGRATESLOTS", "SLOTSRANGE", slot_migrations.SLOT, slot_migrations.SLOT,
-                                  "NODE", clusters.id_of(target)) == "OK")  # once it knows the target's settings
-    for node in (source, target):
-        slot_migrations.wait_state(node, "success")
+    slot_migrations.migrate(source, target)
     assert database.rows[key] == b"11" and second("GET", key) == b"11"
 
 
