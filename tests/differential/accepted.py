@@ -7,6 +7,7 @@ often each row was used; a row that is never used over a long run deserves to be
 """
 from collections import namedtuple
 
+from compare import any_order
 from resp import Error
 
 Accepted = namedtuple("Accepted", "name why matches peers", defaults=[("redis 7.0",)])
@@ -112,8 +113,10 @@ def all_members_with_scores(words, ours, theirs):
 def unsorted_positions(words, ours, theirs):
     """A geo search that asks for no order."""
     options = {word.upper() for word in words[2:]}
-    if not command(words).startswith((b"GEOSEARCH", b"GEORADIUS")) or b"WITHCOORD" not in options or options & {b"ASC", b"DESC", b"COUNT"}:
+    if not command(words).startswith((b"GEOSEARCH", b"GEORADIUS")) or options & {b"ASC", b"DESC", b"COUNT"}:
         return False
+    if b"WITHCOORD" not in options:
+        return any_order(ours, theirs)
     if not all(isinstance(reply, list) and all(isinstance(row, list) and row for row in reply) for reply in (ours, theirs)):
         return False
     return same_numbers(words, *(sorted(reply, key=lambda row: row[0]) for reply in (ours, theirs)))
@@ -224,7 +227,7 @@ ACCEPTED = [
     Accepted("a double has the fewest digits that read back", "as in Redis 8 and Valkey 8: 2.3; 7.0 says 2.2999999999999998, Valkey so of positions", same_numbers, EVERY),
     Accepted("ZRANDMEMBER of all members", "the order is unspecified; 7.0 also has its own digits, as above",
              all_members_with_scores, EVERY),
-    Accepted("an unsorted geo search with positions", "the order is unspecified, and Redis 8 prints a few doubles with a needless digit",
+    Accepted("an unsorted geo search", "the order is unspecified, and Redis 8 prints a few doubles with a needless digit",
              unsorted_positions, EVERY),
     Accepted("the empty key or member matches **",
              "a star stands for any run of bytes, also for none: Redis' matcher shows the empty one for * only",

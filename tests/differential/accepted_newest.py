@@ -56,6 +56,10 @@ def sized_at_creation(words, ours, theirs):
     return command(words) == b"OBJECT" and sub(words) == b"ENCODING" and (ours, theirs) == (b"listpack", b"skiplist")
 
 
+def set_sized_by_arguments(words, ours, theirs):
+    return command(words) == b"OBJECT" and sub(words) == b"ENCODING" and (ours, theirs) == (b"intset", b"hashtable")
+
+
 def list_was_shorter(words, ours, theirs):
     return command(words) == b"OBJECT" and sub(words) == b"ENCODING" and (ours, theirs) == (b"quicklist", b"listpack")
 
@@ -226,6 +230,8 @@ NEWEST_ROWS = [
              digest, NEWEST),
     Accepted("OBJECT ENCODING of a small sorted set", "since 7.2 it depends on how many pairs ZADD named, also when most are one member",
              sized_at_creation, NEWEST),
+    Accepted("OBJECT ENCODING of a set of integers", "since 7.2 it depends on how many members SADD named, including duplicates",
+             set_sized_by_arguments, NEWEST),
     Accepted("OBJECT ENCODING of a list that was shorter", "it depends on what the list was before", list_was_shorter, NEWEST),
     Accepted("LIMIT with a negative offset", "nothing, as for a small sorted set; a big one of Redis 8.0 counts from its end",
              negative_offset, NEWEST),

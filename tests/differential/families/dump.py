@@ -34,8 +34,19 @@ def _ttl(g):
     return g.choice([b"1000000", b"-1", b"x", b"", b"4102444800000", b"1000"])
 
 
+def _lasting(ttl, options):
+    """1000 is meant as a time in the past. As a relative TTL, it would expire between the reads of the two servers."""
+    return b"1000000" if ttl == b"1000" and b"ABSTTL" not in map(bytes.upper, options) else ttl
+
+
+def restore_string(g):
+    key, ttl, options = g.key(), _ttl(g), _options(g)
+    return [b"RESTORE", key, _lasting(ttl, options), STRING] + options
+
+
 def copy(g):
     source, target, ttl, options = g.key(), g.key(), _ttl(g), _options(g)
+    ttl = _lasting(ttl, options)
 
     def session(client):
         payload = client(b"DUMP", source)
@@ -63,7 +74,7 @@ def damaged(g):
 MAKERS = [
     copy, copy, copy, copy,
     damaged,
-    lambda g: [b"RESTORE", g.key(), _ttl(g), STRING] + _options(g),
+    restore_string,
     lambda g: [b"RESTORE", g.key(), _ttl(g), g.choice([b"", b"x", STRING[:-1], STRING + b"x", b"\x00" * 12])] + _options(g),
     lambda g: [b"DEBUG", b"RELOAD"],
     lambda g: [b"RESTORE", g.key(), b"0"],

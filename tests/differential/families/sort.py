@@ -59,13 +59,13 @@ def sort_unless_disputed(client, peer, words):
         spellings = {spelling_of(weight) for weight in weights if weight is not None} if isinstance(weights, list) else set()
         if spellings & DISPUTED.get(peer, set()):
             return b"left out"
+        clear_errno(client)  # the SORT_RO has converted a sorted set, whose scores may be subnormal
     return client(*words)
 
 
 def replayed_step(peer, words):
     def session(client):
-        client(b"INCRBYFLOAT", NUMBER, b"1")  # as in settle()
-        client(b"DEL", NUMBER)
+        clear_errno(client)
         return sort_unless_disputed(client, peer, words)
 
     return Step(words, session=session)
@@ -80,10 +80,15 @@ def same_shape(ours, theirs):
     return len(ours) == len(theirs) if isinstance(ours, list) and isinstance(theirs, list) else exact(ours, theirs)
 
 
-def settle(client):
+def clear_errno(client):
     """7.0 takes the errno of an earlier command, that met a number too large or too small, for one of SORT's own."""
     client(b"INCRBYFLOAT", NUMBER, b"1")
-    client(b"DEL", SOURCE, NUMBER)
+    client(b"DEL", NUMBER)
+
+
+def settle(client):
+    clear_errno(client)
+    client(b"DEL", SOURCE)
 
 
 def _spell(g, keyword):

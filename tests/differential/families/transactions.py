@@ -3,6 +3,7 @@
 from accepted_newest import accepted_by, parts_ways
 from compare import Step, exact
 from families import lists, strings
+from generate import falls_due_soon
 
 WEIGHT = 12
 
@@ -14,7 +15,7 @@ def command(g):
         if step.session is None and step.same is exact and not parts_ways(g.peer, step.words):
             words = step.words if g.chance(0.93) else g.spoil(step.words)
             if words:
-                return words
+                return [b"PING"] if falls_due_soon(words) else words
 
 
 def odd(g):
