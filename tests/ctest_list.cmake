@@ -61,8 +61,10 @@ set(tsan_options "TSAN_OPTIONS=halt_on_error=0:die_after_fork=0:atexit_sleep_ms=
 if(KEEL_TSAN_DIR)
   # Those with threads: where there is one, nothing can be found, and all of them take ten minutes and gigabytes.
   add_cpu_test(tsan.unit ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_options}
-               "background*,backup*,block*,child process*,cpu lists*,followed file*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,signals*,small heap*,state file*,tier storage*")
-  set_tests_properties(tsan.unit PROPERTIES LABELS "unit;tsan" TIMEOUT 1800 ENVIRONMENT "${tsan_options}")
+               "background*,backup*,block*,child process*,cpu lists*,followed file*,forkless*,io threads*,keyspace*,line heap*,log:*,rewrite*,small heap*,state file*,tier storage*")
+  # In its own process: after a fork with another thread alive, ThreadSanitizer does not deliver the child's signals.
+  add_cpu_test(tsan.unit.signals ${KEEL_TSAN_DIR}/tests/keel_unit_tests ${unit_options} "signals*")
+  set_tests_properties(tsan.unit tsan.unit.signals PROPERTIES LABELS "unit;tsan" TIMEOUT 1800 ENVIRONMENT "${tsan_options}")
 endif()
 
 # Groups of simulated servers under faults (tests/sim).
