@@ -7,7 +7,7 @@ often each row was used; a row that is never used over a long run deserves to be
 """
 from collections import namedtuple
 
-from compare import any_order
+from compare import Step, any_order
 from resp import Error
 
 Accepted = namedtuple("Accepted", "name why matches peers", defaults=[("redis 7.0",)])
@@ -137,6 +137,19 @@ def clear_negative_zeros(peer, databases):
                     peer(b"ZADD", key, b"1", member, b"0", member)  # 0 alone would count as no change
                     cleared += 1
     return cleared
+
+
+def digest_value(keys):
+    """The step for DEBUG DIGEST-VALUE. It first rewrites each score of 0, which in the peer may be -0."""
+    words = [b"DEBUG", b"DIGEST-VALUE", *keys]
+
+    def session(client):
+        for key in keys:
+            for member in client(b"ZRANGEBYSCORE", key, b"0", b"0") if client(b"TYPE", key) == "zset" else []:
+                client(b"ZADD", key, b"1", member, b"0", member)
+        return client(*words)
+
+    return Step(words, session=session)
 
 
 def replicate_arity(words, ours, theirs):

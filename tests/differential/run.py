@@ -24,7 +24,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "e2e")]
 
-from accepted import EVERY  # noqa: E402
+from accepted import EVERY, digest_value  # noqa: E402
 from accepted_newest import judge_by  # noqa: E402
 from compare import Step  # noqa: E402
 from families.sort import replayed_step  # noqa: E402
@@ -85,6 +85,8 @@ def replay(path, ours, theirs):
     peer, wrong = name_of(theirs.binary), 0
     for resp, words in history:
         step = replayed_step(peer, words) if words[0] in (b"SORT", b"SORT_RO") else Step(words)
+        if words[:2] == [b"DEBUG", b"DIGEST-VALUE"]:
+            step = digest_value(words[2:])
         a, b = (step.session(client) if step.session else client(*words) for client in pair.clients[resp])
         same = pair.agree(step, a, b)
         wrong += not same

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The connection itself, unknown commands, and the parts of CLIENT and DEBUG that two servers can agree on."""
+from accepted import digest_value
 from compare import Step, same_kind
 
 WEIGHT = 6
@@ -68,7 +69,7 @@ MAKERS = [
     lambda g: [b"DEBUG", g.choice([b"NOSUCH", b""])],
     lambda g: [b"DEBUG", b"SET-ACTIVE-EXPIRE", b"1"],
     lambda g: [b"DEBUG", b"OBJECT", b"no such key"],
-    lambda g: [b"DEBUG", b"DIGEST-VALUE"] + g.keys(3),
+    lambda g: digest_value(g.keys(3)),
     lambda g: [b"SHUTDOWN", g.choice([b"NOSUCH", b"ABORT", b""])],
     lambda g: [b"SHUTDOWN", b"SAVE", b"NOSAVE"],
     lambda g: [b"SLOWLOG", g.choice([b"NOSUCH", b"GET"]), g.choice([b"x", b"-2", b""])],

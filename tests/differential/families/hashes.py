@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Every hash command of redis 7.0 with every option, small hashes and large ones."""
+from accepted import digest_value
 from compare import Step, any_order, exact, kind
 from resp import Error
 
@@ -159,7 +160,7 @@ MAKERS = [
     step(lambda g: [b"HINCRBYFLOAT", g.key(), _field(g), g.float()]),
     step(lambda g: [b"HINCRBYFLOAT", g.key(), _field(g), g.float()]),
     step(lambda g: [b"OBJECT", b"ENCODING", g.key()]),
-    step(lambda g: [b"DEBUG", b"DIGEST-VALUE", g.key()]),
+    lambda g: digest_value([g.key()]),
     step(lambda g: [b"COPY", g.key(), g.key()] + ([b"REPLACE"] if g.chance(0.5) else [])),
     step(lambda g: [b"SET", g.key(), g.value()]),
     step(lambda g: [b"TYPE", g.key()]),
