@@ -88,11 +88,15 @@ def data_files(server):
 
 
 def refusal(server, path, *arguments):
-    """The message of a startup that must fail, and must not change any file."""
+    """The message of a startup that must fail, and must not change any file. It may remove unfinished ones."""
+    def finished_files():
+        return {file: contents for file, contents in data_files(server).items() if not file.name.startswith("temp-")}
+
     kill(server)
-    before, printed = data_files(server), len(server.stderr())
+    before, printed = finished_files(), len(server.stderr())
     assert restart_with(server, path, *arguments, ready=False).wait_exit() == 1
-    assert data_files(server) == before
+    after = finished_files()
+    assert after == before, {file for file, _ in before.items() ^ after.items()}
     return server.stderr()[printed:]
 
 

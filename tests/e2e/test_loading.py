@@ -40,6 +40,8 @@ def all_there(server):
         with server.client() as c:
             return c("PING") == "PONG"
 
+    with server.client() as c:  # on a busy machine, each pause between commands of an AOF also waits for a core
+        assert c("CONFIG", "SET", "key-load-delay", 0) == "OK"
     wait_for(ready, 20, what="the end of the load")
     with server.client() as c:
         return c("DBSIZE") == KEYS and c("GET", "key:%d" % (KEYS - 1)) == b"value:%d" % (KEYS - 1)

@@ -122,8 +122,9 @@ def test_a_restarted_primary_gets_back_what_its_disk_had_not(start):
         assert c("WAIT", 2, 25000) == 2
     hurt(servers[0], "kill")()
     ready(servers)
-    assert together(*servers)
-    with leader_of(servers).client() as c:
+    leader = leader_of(servers)  # another one if the restart outlasts the election timeout
+    assert together(leader, *[server for server in servers if server is not leader])
+    with leader.client() as c:
         assert c("DBSIZE") == 100
 
 
