@@ -22,6 +22,7 @@ Steps write_tags(Execution& execution, FieldId field, Reply& reply) {
     PendingStrings found;
     StepMeter meter;
     for (const TermId id : ids) {
+        // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): without `tags`, `ids` is empty
         const Term& term = tags->dictionary()[id];
         const Bytes tag = tags->dictionary().names().name(id);
         if (meter.add(tag.size() + (reader.is_limited() ? term.documents : 0))) co_await kEndOfStep;

@@ -63,6 +63,7 @@ Status run_in_role(Context& cx, std::shared_ptr<Index> index, QueryPointer query
                    std::shared_ptr<const Profile> profile) {
     const std::optional<std::int64_t> timeout_ms = query->scored().options.timeout_ms;
     QueryRun run{std::move(query), std::move(profile), query_payload(cx)};
+    // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the std::function parameter frees its target
     if (must_fan_out(cx)) return coordinate_query(cx, std::move(index), timeout_ms, std::move(run));
     return run_query(cx, std::move(index), timeout_ms, std::move(run));
 }

@@ -101,6 +101,7 @@ Status ft_spellcheck(Context& cx) {
     }
     KEEL_TRY(request->query, parse_query(text, index->definition(), options));
     if (must_fan_out(cx)) {
+        // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the std::function parameter frees its target
         return coordinate_query(cx, std::move(index), options.timeout_ms,
                                 [request](ClusterQuery& query) { return merge_spelling(query, *request); });
     }
