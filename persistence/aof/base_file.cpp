@@ -80,10 +80,8 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
 Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, const Manifest& manifest) {
     const std::optional<LogFile>& base = manifest.base();
     if (!base || !manifest.sealed()) return {};
-    // Without the RDB preamble, Redis writes an empty base for an empty dataset. That is normal for its first one. A later
-    // one stays in keel's manifest if keel's first rewrite has added an incremental file, but has not finished.
-    const std::vector<LogFile>& later = manifest.incremental();
-    if (!base->name.ends_with(".base.rdb") && (base->seq == 1 || later.size() > 1)) return {};
+    // Without the RDB preamble, Redis writes an empty base for an empty dataset.
+    if (!base->name.ends_with(".base.rdb") && !manifest.has_own_base()) return {};
     const std::string directory = folder_of(manifest_path);
     if (!may_have_emptied_base(files, directory, manifest)) return {};
     return Error{fmt::format(
@@ -96,6 +94,7 @@ Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, 
 bool may_have_emptied_base(FileSystem& files, const std::string& directory, const Manifest& manifest) {
     const std::optional<LogFile>& base = manifest.base();
     if (!base || files.underlying().size(join_path(directory, base->name)).value_or(1) != 0) return false;
+    if (manifest.has_own_base()) return true;
     // The manifest's checksum is no evidence: keel also adds it when it updates the manifest of another server.
     const std::vector<LogFile>& later = manifest.incremental();
     return later.empty() || !is_begun_by_other_server(files, join_path(directory, later.front().name));

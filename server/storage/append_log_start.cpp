@@ -69,7 +69,8 @@ void discard_doubtful_offset(const StorageDependencies& deps, const aof::Folder&
     if (!aof::may_have_emptied_base(folder.files(), folder.path(), manifest)) return;
     // An intact AOF must keep its offset: this may be the only running voter that has an acknowledged write.
     const bool is_rdb = manifest.base() && manifest.base()->name.ends_with(".base.rdb");
-    if (!is_rdb && !aof::follows_own_rewrite(folder.files(), folder.path(), manifest)) return;
+    if (!is_rdb && !manifest.has_own_base() && !aof::follows_own_rewrite(folder.files(), folder.path(), manifest))
+        return;
     log_warning(
         "The AOF base file in {} is empty, so data may be missing: discarding the replication offset. If another "
         "server has the data, do not promote this one before its full resynchronization",

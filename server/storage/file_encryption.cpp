@@ -66,7 +66,8 @@ bool lacks_key_of(const encryption::KeyRing& ring, const DataFile& file) {
 // An empty incremental file looks the same after an interrupted copy as after a crash with no write since the last
 // rewrite. An interrupted conversion, which must resume, has added a second file or has replaced the base.
 bool may_have_emptied_file(const aof::Folder& folder, const aof::Manifest& manifest) {
-    if (!manifest.sealed() || !manifest.base()) return false;  // Redis leaves empty files at a clean shutdown too
+    // Redis leaves empty files at a clean shutdown too.
+    if (!manifest.base() || (!manifest.sealed() && !manifest.has_own_base())) return false;
     if (aof::may_have_emptied_base(data_files(), folder.path(), manifest)) return true;
     const std::vector<aof::LogFile>& later = manifest.incremental();
     return later.size() == 1 && system_files().size(folder.path_of(later.front().name)).value_or(1) == 0 &&

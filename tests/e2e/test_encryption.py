@@ -196,17 +196,36 @@ def test_a_base_that_has_lost_its_contents_stops_startup(saved, keys, ring, suff
     assert base + " is empty" in refusal(server, keys(*ring))
 
 
+def test_the_first_base_of_commands_must_not_be_empty(start):
+    server = start(settings("", {"appendonly": "no", "aof-use-rdb-preamble": "no"}))
+    plant(server)
+    assert call(server, "CONFIG", "SET", "appendonly", "yes") == "OK"
+    rewritten(server)
+    assert call(server, "CONFIG", "REWRITE") == "OK"
+    kill(server)
+    base = server.file(FOLDER + "/appendonly.aof.1.base.aof")
+    os.truncate(base, 0)
+    assert base + " is empty" in refusal(server, "")
+
+
+def cut_manifest(server, line):
+    manifest = pathlib.Path(server.file(FOLDER + "/appendonly.aof.manifest"))
+    manifest.write_text(manifest.read_text().partition(line)[0])
+
+
+@pytest.mark.parametrize("update", ["BGREWRITEAOF", "SAVE"])
 @pytest.mark.parametrize("number, commands", [(1, b""), (2, encode("SET", "old", 1)), (2, b"")], ids=["new", "rewritten", "unused"])
-def test_the_empty_base_of_redis_loads_after_keel_has_updated_the_manifest(start, tmp_path, number, commands):
+def test_the_empty_base_of_redis_loads_after_keel_has_updated_the_manifest(start, tmp_path, number, commands, update):
     directory, stem = tmp_path / FOLDER, f"appendonly.aof.{number}"
     directory.mkdir()
     (directory / f"{stem}.base.aof").touch()
     (directory / f"{stem}.incr.aof").write_bytes(commands)
     manifest = directory / "appendonly.aof.manifest"
     manifest.write_text(f"file {stem}.base.aof seq {number} type b\nfile {stem}.incr.aof seq {number} type i\n")
-    server = start(settings("", {"dir": tmp_path, "save": '""', "rdb-key-save-delay": STALL_US, "appendfsync": "always"}))
+    delay = STALL_US if update == "BGREWRITEAOF" else 0
+    server = start(settings("", {"dir": tmp_path, "save": '""', "rdb-key-save-delay": delay, "appendfsync": "always"}))
     assert call(server, "SET", "new", 1) == "OK"
-    call(server, "BGREWRITEAOF")
+    call(server, update)
     wait_for(lambda: "#KEEL-MANIFEST" in manifest.read_text())
     assert call(restart_with(server, ""), "DBSIZE") == 1 + bool(commands) and f"{stem}.base.aof" in manifest.read_text()
 
@@ -219,8 +238,7 @@ def test_an_empty_base_is_reported_and_the_snapshot_is_kept(saved, keys, restart
     kill(server)
     base, snapshot = server.file(FOLDER + "/appendonly.aof.2.base.rdb"), pathlib.Path(server.file("dump.rdb")).read_bytes()
     os.truncate(base, 0)
-    manifest = pathlib.Path(server.file(FOLDER + "/appendonly.aof.manifest"))
-    manifest.write_text(manifest.read_text().partition("#KEEL-MANIFEST")[0])
+    cut_manifest(server, "#KEEL-MANIFEST")
     assert base + " is empty. Data may be missing" in restart_with(server, keys(B, A)).log()
     info = wait_for_status(server, "stale-files", B, A)
     assert info["aof_rewrites"] == info["rdb_saves"] == "0"
@@ -239,6 +257,8 @@ def test_startup_does_not_convert_the_snapshot_if_an_aof_file_is_empty(saved, ke
     snapshot = pathlib.Path(server.file("dump.rdb"))
     before = snapshot.read_bytes()
     os.truncate(server.file(f"{FOLDER}/appendonly.aof.{name}"), 0)
+    if "base" in name:
+        cut_manifest(server, "#KEEL-MANIFEST")
     restart_with(server, keys(B, A))
     wait_for(lambda: persistence(server)["encryption_status"] != "converting", 30)
     assert snapshot.read_bytes() == before and "has an empty file" in server.log()
@@ -246,8 +266,9 @@ def test_startup_does_not_convert_the_snapshot_if_an_aof_file_is_empty(saved, ke
     wait_for_status(server, "on", B)
 
 
+@pytest.mark.parametrize("line", ["#KEEL-BASE", "#KEEL-MANIFEST"], ids=["unmarked", "marked"])
 @pytest.mark.parametrize("index", [0, 1], ids=["primary", "replica"])
-def test_a_voter_with_an_emptied_base_gets_its_data_back(start, index):
+def test_a_voter_with_an_emptied_base_gets_its_data_back(start, index, line):
     # Without an offset, a replica cannot rule out that its primary has restarted empty, and would wait for a minute.
     servers = voter_group(start, {"appendonly": "yes", "aof-use-rdb-preamble": "no", "replica-keep-data-time": 1})
     server = servers[index]
@@ -256,7 +277,7 @@ def test_a_voter_with_an_emptied_base_gets_its_data_back(start, index):
     rewritten(server, index)  # a full sync causes one
     call(server, "BGREWRITEAOF")
     rewritten(server, index + 1)
-    # After an unfinished rewrite, the AOF could be an intact one of Redis.
+    # An unfinished rewrite leaves an incremental file without writes.
     assert call(server, "CONFIG", "SET", "rdb-key-save-delay", STALL_US, "save", "") == "OK"
     last = incremental(server)
     call(server, "BGREWRITEAOF")
@@ -266,6 +287,7 @@ def test_a_voter_with_an_emptied_base_gets_its_data_back(start, index):
     kill(server)
     for base in pathlib.Path(server.file(FOLDER)).glob("*.base.aof"):
         os.truncate(base, 0)
+    cut_manifest(server, line)
     restart_with(server, "")
     wait_until_ready(servers)
     assert [call(one, "MGET", "early", "late") for one in servers] == [[b"1", b"1"]] * 3

@@ -124,6 +124,16 @@ TEST_CASE("manifest: the last two snapshots are known, and a new base has all th
     CHECK_FALSE(Manifest::parse("#KEEL-SNAPSHOT:more:12\n#KEEL-SNAPSHOT:other:0000000000000012\n")->snapshot_has(0x12));
 }
 
+TEST_CASE("manifest: only a base of commands that keel wrote is marked") {
+    Manifest m;
+    m.replace_base("a", false, 1);
+    CHECK(Manifest::parse(Manifest::parse(m.sealed_text())->sealed_text())->has_own_base());
+    CHECK_FALSE(Manifest::parse(Manifest::parse(m.text())->sealed_text())->has_own_base());
+    CHECK_FALSE(Manifest::parse(m.text() + "#KEEL-BASE:2\n")->has_own_base());
+    m.replace_base("a", true, 1);
+    CHECK(m.sealed_text().find("#KEEL-BASE") == std::string::npos);
+}
+
 TEST_CASE("manifest: a base that is history alone is one whose letter was changed") {
     CHECK(refusal("file a.1.base.rdb seq 1 type h\nfile a.1.incr.aof seq 1 type i\n").find("(type h)") !=
           std::string::npos);
