@@ -15,6 +15,9 @@
 
 namespace keel::repl {
 
+// Limits the duration that another server can announce.
+inline constexpr std::int64_t kMaxStallSeconds = 3600;
+
 class ElectionTimer {
   public:
     // Longer than a failover by Sentinel usually takes.
@@ -60,8 +63,19 @@ class ElectionTimer {
 
     // The primary has announced work that blocks it, and that a successor would have to repeat
     // (server/sites/stall_announcer.h). That holds until it reports the end, or its connection or its epoch ends.
-    void expect_stall(bool is_announced) { expects_stall_ = is_announced; }
-    [[nodiscard]] bool expects_stall() const { return expects_stall_; }
+    // The work may take `seconds` longer than `repl-timeout`; 0 ends the announcement.
+    void expect_stall(std::int64_t seconds) { stall_s_ = std::clamp<std::int64_t>(seconds, 0, kMaxStallSeconds); }
+    [[nodiscard]] bool expects_stall() const { return stall_s_ > 0; }
+    [[nodiscard]] std::int64_t stall_seconds() const { return stall_s_; }
+
+    // Such work has just blocked this server. If it was replaced meanwhile, its successor is now repeating the work, and
+    // cannot announce that to a server that has yet to connect.
+    void note_own_stall(std::int64_t duration_us) {
+        successor_stall_end_us_ = std::max(successor_stall_end_us_, clock_.steady_us() + 2 * duration_us);
+    }
+    [[nodiscard]] bool successor_may_stall() const { return clock_.steady_us() < successor_stall_end_us_; }
+    // A primary has replied to the handshake.
+    void forget_stalls() { stall_s_ = successor_stall_end_us_ = 0; }
 
   private:
     std::int64_t random_below(std::int64_t limit) {
@@ -74,7 +88,8 @@ class ElectionTimer {
     std::int64_t started_us_ = 0;
     std::optional<std::int64_t> candidate_us_;
     std::optional<std::int64_t> resync_us_;
-    bool expects_stall_ = false;
+    std::int64_t stall_s_ = 0;
+    std::int64_t successor_stall_end_us_ = 0;
 };
 
 }  // namespace keel::repl

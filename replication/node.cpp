@@ -113,7 +113,7 @@ void Node::on_record(Bytes text) {
         is_id(text)) {
         history_.note_part(std::string{text}, epoch, first);
         host_.on_new_id();
-        voters_.timer().expect_stall(false);
+        voters_.timer().expect_stall(0);
     } else if (kind == "time") {
         replicas_.time_records().on_record(text);
     } else if (kind == "voters") {
@@ -127,7 +127,7 @@ void Node::on_record(Bytes text) {
     } else if (kind == "settings") {
         host_.on_primary_profile(text, true);
     } else if (kind == "stall") {
-        voters_.timer().expect_stall(text == "begin");
+        voters_.timer().expect_stall(parse_integer(text).value_or(0));
     } else if (kind == "verify") {
         host_.on_verify_query(text);
     } else if (kind == "failover") {
@@ -358,7 +358,7 @@ void Node::on_applied(const AppliedPart& part) {
 void Node::tick() {
     KEEL_CHECK(!backlog_.active() || backlog_.end() == history_.offset());
     KEEL_CHECK(is_replica_ || !link_.up());
-    link_.tick();
+    link_.tick(voters_.timer().stall_seconds());
     check_heartbeat();
     if (promote_when_idle_ && link_.state() == ReplicaLink::State::idle)
         campaign_or_promote(Election::Reason::requested);

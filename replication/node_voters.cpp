@@ -84,7 +84,7 @@ void Node::extend_ack(Ack& ack) {
 // `consistency-election-timeout`. Counting ticks too ensures that a stall of this server is not taken for one of the primary.
 void Node::check_heartbeat() {
     constexpr int kMinSilentTicks = 3;
-    if (!has_primary_link()) voters_.timer().expect_stall(false);
+    if (!has_primary_link()) voters_.timer().expect_stall(0);
     const std::int64_t timeout_us =
         voters_.has_list() ? 1000 * election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms) : 0;
     const std::int64_t silence_us = clock_.steady_us() - link_.heard_us();
@@ -112,7 +112,7 @@ void Node::change_group(const Address& assigned) {
 }
 
 bool Node::accepts(Bytes greeting) {
-    voters_.timer().expect_stall(false);
+    voters_.timer().forget_stalls();
     consistency_.on_greeting(greeting);
     if (fetches_) {  // it may have ended since it promised, and have less
         const bool has_all = log_end_in(greeting) >= fetched_vote_.end;

@@ -728,7 +728,7 @@ void ReplicaLink::note_durable() {
     acknowledge();
 }
 
-void ReplicaLink::tick() {
+void ReplicaLink::tick(std::int64_t extra_s) {
     const std::int64_t now_us = clock_.steady_us();
     // Nobody was heard while this process stood still.
     const std::int64_t stall_us = now_us - std::exchange(ticked_us_, now_us);
@@ -752,11 +752,11 @@ void ReplicaLink::tick() {
     const bool is_full = has_second && stored_bytes_ >= max_stored_bytes();  // more is not read
     const bool listens =
         connected_ && state_ != State::loading && (state_ != State::streaming || stored_bytes_ == 0) && !is_full;
-    const std::int64_t timeout_us = settings_.replication.timeout_s * kSecond;
+    const std::int64_t timeout_us = (settings_.replication.timeout_s + extra_s) * kSecond;
     // A primary that has still to make the snapshot may show signs of life on either connection.
     const std::int64_t heard_us = has_second ? std::max(last_io_us_, second_.heard_us) : last_io_us_;
     if ((listens || state_ == State::connecting) && now_us - heard_us > timeout_us)
-        return fail(fmt::format("no data received for {} s (`repl-timeout`)", settings_.replication.timeout_s));
+        return fail(fmt::format("no data received for {} s (`repl-timeout`)", timeout_us / kSecond));
     if (has_second && now_us - second_.heard_us > timeout_us)
         return fail("no data received on the snapshot connection (`repl-timeout`)");
     // A primary with voters has to know soon when it is alone.

@@ -162,8 +162,8 @@ class ReplicaLink {
     // The snapshot is on disk and its checksum matches.
     void on_snapshot_verified() { snapshot_verified_ = true; }
     void on_loaded(const Status& loaded, int db);
-    // Several times a second.
-    void tick();
+    // Several times a second. The primary may be silent for `extra_s` longer than `repl-timeout`.
+    void tick(std::int64_t extra_s = 0);
     // Tells the primary how far the data is.
     void acknowledge();
     // The same after each fsync, until all that has been applied by now is on disk.

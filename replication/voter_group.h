@@ -123,7 +123,8 @@ class VoterGroup final : private Election::Owner {
     [[nodiscard]] bool is_outside_primary_group() const { return !active_ && primary_has_voters_; }
     // False for a replica that Sentinel must not promote.
     [[nodiscard]] bool is_failover_candidate() const {
-        return !timer_.expects_stall() && (has_list() ? is_voter() : !is_outside_primary_group());
+        if (timer_.expects_stall() || timer_.successor_may_stall()) return false;
+        return has_list() ? is_voter() : !is_outside_primary_group();
     }
 
     // ---- As a primary

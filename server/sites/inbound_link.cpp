@@ -34,14 +34,16 @@ void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t 
                     error.substr(error.starts_with(kUnavailableCode) ? kUnavailableCode.size() : 0));
     }
     if (!*reply) return;
-    servers_[index].sent_large_frame = declared_bytes(**reply).value_or(0) >= kStallBytes;
-    if (servers_[index].sent_large_frame && !stalls_.may_stall()) {
+    const std::int64_t stall_s = stall_seconds(declared_bytes(**reply).value_or(0));
+    servers_[index].sent_large_frame = stall_s > 0;
+    if (stall_s > 0 && !stalls_.may_stall(stall_s)) {
         servers_[index].frame = *std::move(reply);
         servers_[index].retry_us = now_us + StallAnnouncer::kRetryUs;
         return;
     }
     if (!receiver_) receiver_.emplace(peer_.name);
     primary_ = index;
+    merge_stall_s_ = stall_s;
     if (const Status taken = take_frame(site, **reply); !taken)
         return fail(index, LinkState::stopped, taken.error().text());
     for (Candidate& server : servers_) {
@@ -74,20 +76,20 @@ void InboundLink::merge_some(Site& site, SharedData& data) {
 
 Result<Receiver::Step> InboundLink::try_merge(Site& site, SharedData& data) {
     // Even the check of such a record is too slow to repeat every millisecond.
-    if (is_merge_slow_ && !stalls_.may_stall()) return Receiver::Step::waits;
-    is_merge_slow_ = false;
+    if (merge_stall_s_ > 0 && !stalls_.may_stall(merge_stall_s_)) return Receiver::Step::waits;
     std::uint64_t changes = 0;
     const auto prepare = [&](const Record& record, const Change& change) {
         const bool is_prepared = data.prepare(change.key);
-        if (is_merge_slow_) return is_prepared;
         const std::optional<std::size_t> cells = site.history().cells_of_late_clear(record.stamp, change);
         changes += cells ? *cells + data.member_count(change.key).value_or(kStallChanges) : 1;
-        is_merge_slow_ = changes >= kStallChanges || record.bytes.size() >= kStallBytes;
-        return is_prepared && (!is_merge_slow_ || stalls_.may_stall());
+        const std::int64_t seconds = stall_seconds(record.bytes.size(), changes);
+        if (seconds <= merge_stall_s_) return is_prepared;
+        merge_stall_s_ = seconds;
+        return is_prepared && stalls_.may_stall(seconds);
     };
     Result<Receiver::Step> step =
         receiver_->step(site, data, {deps_.keyspace.now(), deps_.settings.sites.max_clock_skew_ms}, prepare);
-    is_merge_slow_ = is_merge_slow_ && step && *step == Receiver::Step::waits;
+    if (!step || *step != Receiver::Step::waits) merge_stall_s_ = 0;
     return step;
 }
 

@@ -69,7 +69,7 @@ class InboundLink {
     std::string cause_ = "connecting";
     std::size_t stopped_by_ = 0;
     std::int64_t merge_retry_us_ = 0;
-    bool is_merge_slow_ = false;  // of the record that waits
+    std::int64_t merge_stall_s_ = 0;  // of the next record, as far as it is known
     std::uint64_t received_bytes_ = 0;
 };
 

@@ -33,12 +33,13 @@ std::int64_t OutboundLink::next_work_us(const JournalMark& durable, std::int64_t
     return sender_.has_more(durable) && !read_ahead_.is_waiting() ? std::max(now_us, retry_us_) : keepalive_us_;
 }
 
-// Returns false if it waits for the replicas or the disk.
+// Returns false if it waits for the receiver, the replicas or the disk.
 bool OutboundLink::append_records(Frame& frame, const Journal& journal, const JournalMark& durable,
                                   JournalSpill& spill) {
     const Chunk* const next = sender_.next_chunk(journal, durable);
     if (next == nullptr) return true;
-    if (next->end - next->begin >= kStallBytes && !stalls_.may_stall()) {
+    stall_s_ = stall_seconds(next->end - next->begin);
+    if (stall_s_ > 0 && (announced_s_ < stall_s_ || session()->output.bytes() > 0 || !stalls_.may_stall(stall_s_))) {
         retry_us_ = deps_.clock.steady_us() + StallAnnouncer::kRetryUs;
         return false;
     }
@@ -52,13 +53,19 @@ void OutboundLink::send_frame(const Site& site, const JournalMark& durable, Byte
     Greeting greeting = Greeting::of(site, durable.vector);
     greeting.complaint = complaint;
     Frame frame{greeting.encode()};
-    if (!append_records(frame, site.journal(), durable, spill)) {
+    const bool waits = !append_records(frame, site.journal(), durable, spill);
+    if (waits) {
         if (!read_ahead_.error().empty()) return end(kRefusedCode, read_ahead_.error());
-        if (now_us < keepalive_us_) return;
+        if (now_us < keepalive_us_ && announced_s_ >= stall_s_) return;
     }
     if (!sender_.has_more(durable)) read_ahead_.clear();
     keepalive_us_ = now_us + kKeepaliveUs;
-    write_frame(deps_, *session(), frame.compressed());
+    Session& client = *session();
+    write_frame(deps_, client, frame.compressed());
+    announced_s_ = waits ? stall_s_ : 0;
+    if (announced_s_ == 0) return;
+    client.reply.integer(announced_s_);
+    deps_.clients.wrote_to(client);
 }
 
 void OutboundLink::end(Bytes code, Bytes cause) const {

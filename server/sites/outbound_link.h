@@ -2,6 +2,7 @@
 //
 // Sends the durable journal to a client that has called SITELINK FOLLOW, as an endless sequence of bulk strings. Each is a
 // compressed frame. The link stays a few frames ahead of the socket, however slow the receiver is.
+// An integer between them announces a large frame: its stall_seconds().
 #pragma once
 
 #include "replication/sites/link.h"
@@ -46,6 +47,8 @@ class OutboundLink {
     ReadAhead read_ahead_;
     std::int64_t keepalive_us_ = 0;
     std::int64_t retry_us_ = 0;
+    std::int64_t stall_s_ = 0;      // of the chunk that waits
+    std::int64_t announced_s_ = 0;  // to the receiver, after the last frame
 };
 
 }  // namespace keel::sites

@@ -3,11 +3,13 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <limits>
 
 #include "conf/settings/clients.h"
 #include "protocol/base/single_line.h"
 #include "protocol/resp/request_writer.h"
+#include "replication/election_timer.h"
 #include "replication/sites/compression.h"
 #include "server/net/dialer.h"
 
@@ -43,7 +45,9 @@ void PeerConnection::send(std::initializer_list<Bytes> request) {
     link_->send(std::move(bytes));
 }
 
-std::int64_t PeerConnection::timeout_us() const { return progress_us_ + std::int64_t{settings_.timeout_ms} * 1000; }
+std::int64_t PeerConnection::timeout_us() const {
+    return progress_us_ + std::int64_t{settings_.timeout_ms} * 1000 + stall_s_ * 1'000'000;
+}
 
 Status PeerConnection::check_alive(std::int64_t now_us) const {
     if (link_->state() == OutgoingLink::State::ended) return Error{single_line(link_->error())};
@@ -67,6 +71,8 @@ Result<std::optional<std::string>> PeerConnection::receive(std::int64_t now_us) 
         has_reply_ = true;
         partial_bytes_ = 0;
         if (reply.is_error()) return Error{single_line(Bytes{reply.text}.substr(0, kMaxErrorBytes))};
+        stall_s_ = std::clamp<std::int64_t>(reply.integer, 0, repl::kMaxStallSeconds);
+        if (reply.kind == ReplyValue::Kind::integer) continue;
         if (!std::exchange(awaits_login_, false)) return std::optional{std::move(reply.text)};
     }
     KEEL_TRY(check_alive(now_us));

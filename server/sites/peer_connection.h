@@ -27,7 +27,7 @@ class PeerConnection {
 
     void send(std::initializer_list<Bytes> request);
     // The next reply, which must be a string, or nothing yet. An error reply, and silence for `site-timeout`, are errors.
-    // The connection is then unusable.
+    // The connection is then unusable. An integer is no reply: it allows the next one that many seconds more.
     [[nodiscard]] Result<std::optional<std::string>> receive(std::int64_t now_us);
     // Whether receive() has something new to look at.
     [[nodiscard]] bool has_input() const { return has_input_; }
@@ -45,6 +45,7 @@ class PeerConnection {
     bool awaits_login_ = false;
     bool has_reply_ = false;
     std::int64_t progress_us_;
+    std::int64_t stall_s_ = 0;
     std::uint64_t partial_bytes_ = 0;
     std::unique_ptr<OutgoingLink> link_;
     ReplyReader reader_;

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "conf/settings/replication.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/node.h"
 #include "server/replication/replicator.h"
@@ -13,7 +14,7 @@
 
 namespace keel::sites {
 
-bool StallAnnouncer::may_stall() {
+bool StallAnnouncer::may_stall(std::int64_t seconds) {
     constexpr std::int64_t kMaxWaitUs = 5'000'000;  // for the replicas outside the majority
     const repl::Node& node = deps_.replicator.node();
     const repl::VoterList& voters = node.voters().record().voters;
@@ -21,8 +22,8 @@ bool StallAnnouncer::may_stall() {
     const std::vector<std::uint64_t> sessions = online_sessions();
     if (sessions.empty()) return majority == 1;
     // A replica that has connected since may have started behind the announcement.
-    if (!notice_ || !std::ranges::includes(notice_->sessions, sessions)) {
-        is_wanted_ = true;
+    if (!notice_ || notice_->seconds < seconds || !std::ranges::includes(notice_->sessions, sessions)) {
+        wanted_s_ = std::max(wanted_s_, seconds);
         return false;
     }
     notice_->asked_us = deps_.clock.steady_us();
@@ -52,24 +53,29 @@ bool StallAnnouncer::is_acknowledged() const {
 
 bool StallAnnouncer::flush() {
     constexpr std::int64_t kMaxIdleUs = 2'000'000;  // a merge that waits for memory asks once a second
-    if (!notice_ && !is_wanted_) return false;
-    const repl::Node& node = deps_.replicator.node();
+    if (!notice_ && wanted_s_ == 0) return false;
+    repl::Node& node = deps_.replicator.node();
     const std::int64_t now_us = deps_.clock.steady_us();
-    if (std::exchange(is_wanted_, false)) {
-        write_record("begin");
-        notice_ = Notice{node.history().offset(), now_us, now_us, online_sessions()};
+    const std::int64_t blocked_us = now_us - std::exchange(flushed_us_, now_us);
+    if (notice_) {
+        const std::int64_t limit_us = 1'000'000 * (deps_.settings.replication.timeout_s + notice_->seconds);
+        node.voters().timer().note_own_stall(std::min(blocked_us, limit_us));
+    }
+    if (const std::int64_t seconds = std::exchange(wanted_s_, 0); seconds > 0) {
+        write_record(seconds);
+        notice_ = Notice{node.history().offset(), seconds, now_us, now_us, online_sessions()};
         deps_.replicator.ask_for_acks();
         return true;
     }
     if (!notice_->is_used && now_us - notice_->asked_us < kMaxIdleUs) return false;
-    write_record("end");  // does nothing on a replica
+    write_record(0);  // does nothing on a replica
     notice_.reset();
     return true;
 }
 
-void StallAnnouncer::write_record(Bytes state) {
+void StallAnnouncer::write_record(std::int64_t seconds) {
     std::string record;
-    append_request(record, {"PING", fmt::format("{}stall {}", repl::StreamReader::kRecord, state)});
+    append_request(record, {"PING", fmt::format("{}stall {}", repl::StreamReader::kRecord, seconds)});
     deps_.stream.tell_replicas(record);
 }
 

@@ -61,6 +61,51 @@ def test_voters_wait_for_a_small_record_that_clears_most_of_a_large_key(group, c
     assert group.converge()[b"s:k"].value == {b"later"}
 
 
+def test_the_timeout_of_the_replicas_grows_with_the_record(group):
+    eu, us = group
+    primary, voter, slow_voter = eu.servers
+    with stopped(slow_voter):
+        us("SADD", "s:k", *range(160_000))  # 8 s more
+        wait_for(lambda: not is_candidate(voter))
+        with stopped(primary):
+            assert call(voter, "CONFIG", "SET", "repl-timeout", 1) == "OK"
+            voter.wait_log("no data received for 9 s", 30)
+            wait_for(lambda: is_candidate(voter))
+
+
+def test_the_timeout_of_the_receiving_site_grows_with_the_record(group):
+    eu, us = group
+    primary, voter, slow_voter = eu.servers
+    with stopped(slow_voter):
+        eu("SET", "s:k", "x" * (33 << 20))  # 8 s more
+        wait_for(lambda: not is_candidate(voter))
+        with stopped(primary):
+            us.run("CONFIG SET site-timeout 1000")
+            time.sleep(1.5)
+            assert "site-timeout" not in us.servers[0].log()
+    wait_for(lambda: us("EXISTS", "s:k"), 30)
+    with stopped(primary):
+        us.wait_link(eu, "down", "site-timeout")
+
+
+def test_a_primary_that_was_replaced_in_a_stall_lets_its_successor_finish(group):
+    """It cannot get the announcement of its successor. If Sentinel promoted it, the two would alternate forever."""
+    eu, us = group
+    primary, voter, slow_voter = eu.servers
+    with contextlib.ExitStack() as stall:
+        with stopped(slow_voter):
+            us(*MANY_MEMBERS)
+            wait_for(lambda: not is_candidate(voter))
+            stall.enter_context(stopped(primary))
+        time.sleep(2)
+        assert call(voter, "REPLICAOF", "NO", "ONE") == "OK"
+        wait_for(lambda: replication(voter)["role"] == "master", 30)
+        with stopped(voter), stopped(slow_voter):
+            stall.close()
+            wait_for(lambda: replication(primary).get("slave_priority") == "0")
+            wait_for(lambda: is_candidate(primary), 60, what="the end of the wait for a silent successor")
+
+
 def test_a_silent_primary_is_replaced_after_the_merge(group):
     eu, us = group
     us(*MANY_MEMBERS)
