@@ -28,6 +28,21 @@ bool is_begun_by_other_server(FileSystem& files, const std::string& path) {
     return !Chain::kStart.starts_with(start.substr(0, start.find('\0')));
 }
 
+// Whether the incremental files continue a log of keel, whose rewrite therefore wrote the base. False for an empty AOF of
+// Redis that keel has appended to, as those writes begin at stream offset 0.
+bool follows_own_rewrite(FileSystem& files, const std::string& directory, const Manifest& manifest) {
+    constexpr Bytes kVersionAndZeroOffset = "1:0:";
+    for (const LogFile& later : manifest.incremental()) {
+        const auto file = files.open_read(join_path(directory, later.name));
+        std::array<char, Chain::kStart.size() + kVersionAndZeroOffset.size()> buffer{};
+        if (!file || !(*file)->read(buffer)) return false;
+        if (buffer.back() == '\0') continue;  // it has no writes
+        const Bytes start{buffer.data(), buffer.size()};
+        return start.starts_with(Chain::kStart) && !start.ends_with(kVersionAndZeroOffset);
+    }
+    return false;
+}
+
 }  // namespace
 
 Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& settings, std::int64_t now_s) {
@@ -80,10 +95,8 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
 Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, const Manifest& manifest) {
     const std::optional<LogFile>& base = manifest.base();
     if (!base || !manifest.sealed()) return {};
-    // Without the RDB preamble, Redis writes an empty base for an empty dataset.
-    if (!base->name.ends_with(".base.rdb") && !manifest.has_own_base()) return {};
     const std::string directory = folder_of(manifest_path);
-    if (!may_have_emptied_base(files, directory, manifest)) return {};
+    if (!has_emptied_base(files, directory, manifest)) return {};
     return Error{fmt::format(
         "The AOF base file {} is empty, so the data from before the last rewrite is missing. Restore the file. On a "
         "replica, you can move the AOF directory away instead. To load only the later writes, delete the line "
@@ -94,23 +107,18 @@ Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, 
 bool may_have_emptied_base(FileSystem& files, const std::string& directory, const Manifest& manifest) {
     const std::optional<LogFile>& base = manifest.base();
     if (!base || files.underlying().size(join_path(directory, base->name)).value_or(1) != 0) return false;
-    if (manifest.has_own_base()) return true;
+    if (manifest.is_base_marked()) return true;
     // The manifest's checksum is no evidence: keel also adds it when it updates the manifest of another server.
     const std::vector<LogFile>& later = manifest.incremental();
     return later.empty() || !is_begun_by_other_server(files, join_path(directory, later.front().name));
 }
 
-bool follows_own_rewrite(FileSystem& files, const std::string& directory, const Manifest& manifest) {
-    constexpr Bytes kVersionAndZeroOffset = "1:0:";
-    for (const LogFile& later : manifest.incremental()) {
-        const auto file = files.open_read(join_path(directory, later.name));
-        std::array<char, Chain::kStart.size() + kVersionAndZeroOffset.size()> buffer{};
-        if (!file || !(*file)->read(buffer)) return false;
-        if (buffer.back() == '\0') continue;  // it has no writes
-        const Bytes start{buffer.data(), buffer.size()};
-        return start.starts_with(Chain::kStart) && !start.ends_with(kVersionAndZeroOffset);
-    }
-    return false;
+bool has_emptied_base(FileSystem& files, const std::string& directory, const Manifest& manifest) {
+    const std::optional<LogFile>& base = manifest.base();
+    if (!base || !may_have_emptied_base(files, directory, manifest)) return false;
+    // Without the RDB preamble, Redis writes an empty base for an empty dataset.
+    return base->name.ends_with(".base.rdb") || manifest.is_base_marked() ||
+           follows_own_rewrite(files, directory, manifest);
 }
 
 bool is_empty_rdb_base(FileSystem& files, const std::string& path) {

@@ -19,13 +19,12 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
 // load as a part of the data, with the replication offset of all of it.
 [[nodiscard]] Status refuse_emptied_base(FileSystem& files, const std::string& manifest_path, const Manifest& manifest);
 
-// Whether the base file is empty, and nothing shows that another server wrote it. Unlike refuse_emptied_base(), this can
+// Whether the base file is empty, and nothing shows that another server wrote it. Unlike has_emptied_base(), this can
 // also be true for an intact AOF of Redis.
 [[nodiscard]] bool may_have_emptied_base(FileSystem& files, const std::string& directory, const Manifest& manifest);
 
-// Whether the incremental files continue a log of keel, whose rewrite therefore wrote the base. False for an empty AOF of
-// Redis that keel has appended to, as those writes begin at stream offset 0.
-[[nodiscard]] bool follows_own_rewrite(FileSystem& files, const std::string& directory, const Manifest& manifest);
+// Whether the base file is empty, and the other files show that it had contents.
+[[nodiscard]] bool has_emptied_base(FileSystem& files, const std::string& directory, const Manifest& manifest);
 
 // Whether the file is named *.base.rdb and has no bytes. It has probably lost its data, but not certainly: Redis 7.0
 // writes one if aof-use-rdb-preamble is enabled during the rewrite of an empty dataset.

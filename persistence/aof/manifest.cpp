@@ -31,7 +31,7 @@ constexpr ErrorText kLostBase{
     "The AOF manifest lists a base as history (type h) and none that is in force (type b): its data would be removed"};
 
 constexpr Bytes kSeal = "#KEEL-MANIFEST:";
-constexpr Bytes kOwnBase = "#KEEL-BASE:";
+constexpr Bytes kBaseMark = "#KEEL-BASE:";
 constexpr Bytes kSnapshot = "#KEEL-SNAPSHOT:";
 constexpr std::array<Bytes, 3> kHas{"less:", "same:", "more:"};  // by KnownSnapshot::Has
 
@@ -92,8 +92,8 @@ Result<Manifest> Manifest::parse(Bytes text) {
         if (line.starts_with(kSeal) && trimmed(line) != trimmed(seal_of(before))) return kWrongSum;
         manifest.sealed_ = line.starts_with(kSeal);
         if (const auto snapshot = snapshot_in(line)) manifest.add_snapshot(*snapshot);
-        if (line.starts_with(kOwnBase))
-            manifest.own_base_seq_ = parse_integer(trimmed(line.substr(kOwnBase.size()))).value_or(0);
+        if (line.starts_with(kBaseMark))
+            manifest.marked_base_seq_ = parse_integer(trimmed(line.substr(kBaseMark.size()))).value_or(0);
         if (line.starts_with('#')) continue;
         if (end == Bytes::npos || line.size() >= kMostLineBytes) return kTooLong;
         if (const Status added = manifest.add_line(line); !added) {
@@ -166,7 +166,7 @@ std::string Manifest::text() const {
 
 std::string Manifest::sealed_text() const {
     std::string out = text();
-    if (has_own_base()) out += fmt::format("{}{}\n", kOwnBase, own_base_seq_);
+    if (is_base_marked()) out += fmt::format("{}{}\n", kBaseMark, marked_base_seq_);
     for (const KnownSnapshot& snapshot : snapshots_) out += line_of(snapshot);
     return out += seal_of(out);
 }
@@ -205,7 +205,7 @@ void Manifest::replace_base(Bytes prefix, bool rdb, std::int64_t first_kept) {
     if (base_) history_.insert(history_.begin(), *base_);
     std::string name = next_base_name(prefix, rdb);
     base_ = LogFile{std::move(name), ++base_seq_};
-    own_base_seq_ = rdb ? 0 : base_seq_;
+    marked_base_seq_ = rdb ? 0 : base_seq_;
     const auto kept = std::find_if(incremental_.begin(), incremental_.end(),
                                    [&](const LogFile& file) { return file.seq >= first_kept; });
     for (auto file = incremental_.begin(); file != kept; ++file) history_.insert(history_.begin(), *file);

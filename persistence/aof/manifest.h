@@ -6,7 +6,7 @@
 //     file appendonly.aof.1.incr.aof seq 1 type h      history: no longer needed, to be removed
 //     file appendonly.aof.2.incr.aof seq 2 type i      incremental: what was written since, in order
 //     # a comment
-//     #KEEL-BASE:2                                     ours: keel wrote the .base.aof with this number
+//     #KEEL-BASE:2                                     ours: the .base.aof with this number is not empty
 //     #KEEL-SNAPSHOT:more:9a41...                      ours: a snapshot beside the log that has more than the log
 //     #KEEL-MANIFEST:6d6f...                           ours: a checksum over all lines before it
 //
@@ -70,8 +70,9 @@ class Manifest {
     [[nodiscard]] bool empty() const { return !base_ && incremental_.empty(); }
     // It was read from a text that ends with our checksum: nobody edited it.
     [[nodiscard]] bool sealed() const { return sealed_; }
-    // The base is a .base.aof that keel wrote, so it cannot be empty. False if that is unknown.
-    [[nodiscard]] bool has_own_base() const { return base_ && base_->seq == own_base_seq_; }
+    // The base is a .base.aof that had contents when keel wrote or loaded it.
+    [[nodiscard]] bool is_base_marked() const { return base_ && base_->seq == marked_base_seq_; }
+    void mark_base() { marked_base_seq_ = base_ ? base_->seq : 0; }
     // What is known of a snapshot. Of the last two it is: the newer one may not have its name yet, or never get it.
     [[nodiscard]] std::optional<KnownSnapshot::Has> snapshot_has(std::uint64_t fingerprint) const;
     void add_snapshot(KnownSnapshot snapshot);
@@ -110,7 +111,7 @@ class Manifest {
     std::vector<LogFile> incremental_;
     std::vector<KnownSnapshot> snapshots_;
     bool sealed_ = false;
-    std::int64_t own_base_seq_ = 0;
+    std::int64_t marked_base_seq_ = 0;
     std::int64_t base_seq_ = 0;         // of the last base there was
     std::int64_t incremental_seq_ = 0;  // of the last incremental file there was
 };

@@ -66,16 +66,22 @@ void discard_doubtful_offset(const StorageDependencies& deps, const aof::Folder&
                              const aof::Manifest& manifest) {
     const Replication& settings = deps.settings.replication;
     if (settings.consistency_voters == 0 && settings.primary_host.empty()) return;
-    if (!aof::may_have_emptied_base(folder.files(), folder.path(), manifest)) return;
     // An intact AOF must keep its offset: this may be the only running voter that has an acknowledged write.
-    const bool is_rdb = manifest.base() && manifest.base()->name.ends_with(".base.rdb");
-    if (!is_rdb && !manifest.has_own_base() && !aof::follows_own_rewrite(folder.files(), folder.path(), manifest))
-        return;
+    if (!aof::has_emptied_base(folder.files(), folder.path(), manifest)) return;
     log_warning(
         "The AOF base file in {} is empty, so data may be missing: discarding the replication offset. If another "
         "server has the data, do not promote this one before its full resynchronization",
         folder.path());
     deps.replication.forget_loaded();
+}
+
+// For a base from keel 0.1.0 or Redis. A manifest that keel has never written stays unchanged.
+void mark_loaded_base(const aof::Folder& folder, aof::Manifest& manifest) {
+    const std::optional<aof::LogFile>& base = manifest.base();
+    if (!base || !manifest.sealed() || manifest.is_base_marked() || !base->name.ends_with(".base.aof")) return;
+    if (folder.files().underlying().size(folder.path_of(base->name)).value_or(0) == 0) return;
+    manifest.mark_base();
+    if (const Status saved = folder.save(manifest); !saved) log_warning("{}", saved.error().text());
 }
 
 }  // namespace
@@ -131,6 +137,7 @@ Status AppendLog::load() {
         if (const Status saved = log.folder().forget_snapshots(); !saved) log_warning("{}", saved.error().text());
     }
     discard_doubtful_offset(deps_, log.folder(), manifest);
+    mark_loaded_base(log.folder(), manifest);
     KEEL_TRY(go_on(std::move(manifest), chain));
     leave_stale_file(log, parts_->helper, deps_.clock.wall_ms());
     log_notice("DB loaded from append only file: {:.3f} seconds",

@@ -67,7 +67,7 @@ bool lacks_key_of(const encryption::KeyRing& ring, const DataFile& file) {
 // rewrite. An interrupted conversion, which must resume, has added a second file or has replaced the base.
 bool may_have_emptied_file(const aof::Folder& folder, const aof::Manifest& manifest) {
     // Redis leaves empty files at a clean shutdown too.
-    if (!manifest.base() || (!manifest.sealed() && !manifest.has_own_base())) return false;
+    if (!manifest.base() || (!manifest.sealed() && !manifest.is_base_marked())) return false;
     if (aof::may_have_emptied_base(data_files(), folder.path(), manifest)) return true;
     const std::vector<aof::LogFile>& later = manifest.incremental();
     return later.size() == 1 && system_files().size(folder.path_of(later.front().name)).value_or(1) == 0 &&

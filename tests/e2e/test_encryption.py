@@ -213,6 +213,18 @@ def cut_manifest(server, line):
     manifest.write_text(manifest.read_text().partition(line)[0])
 
 
+def test_startup_marks_a_base_that_another_server_wrote(saved):
+    server = saved("", {"aof-use-rdb-preamble": "no"})
+    kill(server)
+    cut_manifest(server, "#KEEL-BASE")
+    assert call(restart_with(server, ""), "SAVE") == "OK"
+    wait_for(lambda: "#KEEL-MANIFEST" in server.text(FOLDER + "/appendonly.aof.manifest"))  # now like one of keel 0.1.0
+    kill(restart_with(server, ""))
+    base = server.file(FOLDER + "/appendonly.aof.1.base.aof")
+    os.truncate(base, 0)
+    assert base + " is empty" in refusal(server, "")
+
+
 @pytest.mark.parametrize("update", ["BGREWRITEAOF", "SAVE"])
 @pytest.mark.parametrize("number, commands", [(1, b""), (2, encode("SET", "old", 1)), (2, b"")], ids=["new", "rewritten", "unused"])
 def test_the_empty_base_of_redis_loads_after_keel_has_updated_the_manifest(start, tmp_path, number, commands, update):

@@ -127,9 +127,9 @@ TEST_CASE("manifest: the last two snapshots are known, and a new base has all th
 TEST_CASE("manifest: only a base of commands that keel wrote is marked") {
     Manifest m;
     m.replace_base("a", false, 1);
-    CHECK(Manifest::parse(Manifest::parse(m.sealed_text())->sealed_text())->has_own_base());
-    CHECK_FALSE(Manifest::parse(Manifest::parse(m.text())->sealed_text())->has_own_base());
-    CHECK_FALSE(Manifest::parse(m.text() + "#KEEL-BASE:2\n")->has_own_base());
+    CHECK(Manifest::parse(Manifest::parse(m.sealed_text())->sealed_text())->is_base_marked());
+    CHECK_FALSE(Manifest::parse(Manifest::parse(m.text())->sealed_text())->is_base_marked());
+    CHECK_FALSE(Manifest::parse(m.text() + "#KEEL-BASE:2\n")->is_base_marked());
     m.replace_base("a", true, 1);
     CHECK(m.sealed_text().find("#KEEL-BASE") == std::string::npos);
 }
