@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include <set>
+
 #include "protocol/base/log.h"
 #include "replication/sites/compression.h"
 #include "server/core/scheduler.h"
@@ -77,13 +79,18 @@ void InboundLink::merge_some(Site& site, SharedData& data) {
 Result<Receiver::Step> InboundLink::try_merge(Site& site, SharedData& data) {
     // Even the check of such a record is too slow to repeat every millisecond.
     if (merge_stall_s_ > 0 && !stalls_.may_stall(merge_stall_s_)) return Receiver::Step::waits;
+    // Local writes can raise the estimate. A new announcement for each increase could delay the merge forever.
+    const std::int64_t tolerated_s = 2 * merge_stall_s_;
     std::uint64_t changes = 0;
+    std::set<Bytes> cleared_keys;
     const auto prepare = [&](const Record& record, const Change& change) {
         const bool is_prepared = data.prepare(change.key);
         const std::optional<std::size_t> cells = site.history().cells_of_late_clear(record.stamp, change);
-        changes += cells ? *cells + data.member_count(change.key).value_or(kStallChanges) : 1;
+        changes += cells && cleared_keys.insert(change.key).second
+                       ? *cells + data.member_count(change.key).value_or(kStallChanges)
+                       : 1;
         const std::int64_t seconds = stall_seconds(record.bytes.size(), changes);
-        if (seconds <= merge_stall_s_) return is_prepared;
+        if (seconds <= std::max(merge_stall_s_, tolerated_s)) return is_prepared;
         merge_stall_s_ = seconds;
         return is_prepared && stalls_.may_stall(seconds);
     };

@@ -73,6 +73,20 @@ def test_the_timeout_of_the_replicas_grows_with_the_record(group):
             wait_for(lambda: is_candidate(voter))
 
 
+def test_the_estimate_counts_a_replaced_collection_once(group):
+    eu, us = group
+    primary, voter, slow_voter = eu.servers
+    with stopped(slow_voter):
+        with group.partitioned():
+            us(*MANY_MEMBERS)
+            next_millisecond()
+            eu("HSET", "s:k", *range(2000))
+        wait_for(lambda: not is_candidate(voter))
+        with stopped(primary):
+            assert call(voter, "CONFIG", "SET", "repl-timeout", 1) == "OK"
+            voter.wait_log("no data received for 2 s", 30)
+
+
 def test_the_timeout_of_the_receiving_site_grows_with_the_record(group):
     eu, us = group
     primary, voter, slow_voter = eu.servers
