@@ -26,6 +26,7 @@ std::size_t PackedView::lower_bound(Index index) const {
 std::size_t PackedView::block_memory(std::size_t from, std::size_t to) const {
     std::size_t memory = 0;
     for (std::size_t position = from; position < to; ++position) {
+        // NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): an element of this kind has a block
         if (kind_at(position) == Kind::block) memory += allocation_size(element_at(position).block->memory_bytes());
     }
     return memory;

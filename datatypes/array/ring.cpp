@@ -19,6 +19,7 @@ bool needs_resize(const Array& ring, std::uint64_t size) {
 }
 
 Steps resize_ring(const Array& ring, std::uint64_t size, Array& resized) {
+    // NOLINTNEXTLINE(clang-analyzer-core.DivideZero): needs_resize() is false for an empty ring
     const Index cursor = ring.cursor % ring.length();
     const std::uint64_t kept = last_position_where(std::min(size, ring.count()) + 1, [&](std::uint64_t count) {
         return std::ranges::all_of(ranges_before(ring, cursor, count),

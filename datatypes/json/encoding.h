@@ -107,6 +107,7 @@ T field_of(const char* value) {
 inline std::int64_t signed_field(const char* value, unsigned width) {
     std::uint64_t bits = 0;
     for (unsigned i = 1; i <= width; ++i) bits = bits >> 8 | std::uint64_t{static_cast<std::uint8_t>(value[i])} << 56;
+    // NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift): `width` is at least 1
     return static_cast<std::int64_t>(bits) >> (64 - 8 * width);
 }
 

@@ -63,6 +63,7 @@ std::optional<std::uint64_t> DifferenceCode::take(BitReader& in) {
     const unsigned width = order() + zeros - unsigned{zeros != 0};
     in.position += zeros + 1;
     const std::uint64_t rest = zeros + width < kWordBits ? code >> (zeros + 1) : in.peek();
+    // NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift): `width` is below kMaxOrder + kEscapeZeros
     const std::uint64_t zigzag = low_bits(rest, width) | (std::uint64_t{zeros != 0} << width);
     in.position += width;
     adapt(zigzag);

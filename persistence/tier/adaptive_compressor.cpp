@@ -22,6 +22,7 @@ bool AdaptiveCompressor::compress(Bytes image, std::string& out) {
     if (image.size() <= kMaxLearnedImageBytes) {
         const bool is_suited = choice.coverage >= kMinSuitableCoverage;
         seen_bytes_ += image.size();
+        // NOLINTNEXTLINE(clang-analyzer-core.NullDereference): without a dictionary, the coverage is 0
         if (is_suited) choice.dictionary->last_use = seen_bytes_;
         advance_training(is_suited ? choice.dictionary : nullptr, image);
         advance_trial(

@@ -38,6 +38,6 @@ void ReadAhead::start(JournalSpill& spill, const Chunk& chunk) {
         else
             read->error = records.error().text();
     });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the std::function parameter frees its target
 
 }  // namespace keel::sites

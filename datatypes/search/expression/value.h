@@ -40,6 +40,7 @@ class Value {
         return *this;
     }
     ~Value() {
+        // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDelete): the analyzer destroys a parameter twice
         if (is_shared() && --payload_.shared->references == 0) destroy(kind_, payload_.shared);
     }
 

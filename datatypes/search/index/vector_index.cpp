@@ -184,6 +184,7 @@ bool VectorIndex::remove_dead() {
     if (dead_count_ == 0 || saved_ != nullptr) return false;
     linking_ = {};
     linking_node_.reset();
+    // NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Assign): `dead_count_` nodes have kNoDoc
     const hnsw::NodeId node = *linked_.find(kNoDoc);
     if (node == linked_.graph.entry()) linked_.graph.replace_entry();
     hnsw::detach(linked_.graph, node);

@@ -137,6 +137,7 @@ void ScratchServer::try_connect() {
     fmt::format("/proc/self/fd/{}/socket", directory).copy(address.sun_path, sizeof address.sun_path - 1);
     const int socket = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     connection_ = std::make_unique<client::Connection>(socket, "");
+    // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): without a socket it fails, and the caller retries
     if (::connect(socket, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) connection_.reset();
     ::close(directory);
 }
