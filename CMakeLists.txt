@@ -255,8 +255,9 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
         target_compile_options(keel_server PRIVATE -Wno-tsan)  # fences of Asio's, which also locks
       endif()
       # Beast is slow to compile and not on the request path. Alone, it need not be recompiled when server.h changes.
+      # The build type None keeps its flags: tools/dead_code.py needs a build without inlining.
       set_source_files_properties(server/http/http_server_io.cpp server/otlp/http_client_io.cpp
-                                  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -O1)
+                                  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS $<$<NOT:$<CONFIG:None>>:-O1>)
       if(KEEL_SANITIZE)
         keel_set_optimization(keel_server -O0 server_commands server_debug server_http)  # administration
         set_source_files_properties(server/http/http_server_io.cpp server/otlp/http_client_io.cpp PROPERTIES COMPILE_OPTIONS -O0)
