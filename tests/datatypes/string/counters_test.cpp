@@ -132,7 +132,7 @@ TEST_CASE("incrbyfloat: the result is text, whatever it spells") {
     CHECK(huge.substr(0, 6) == "$301\r\n");
     CHECK(keel.encoding("huge") == "raw");
     CHECK(keel("GET huge") == huge);
-    const std::string largest = keel("INCRBYFLOAT largest 1e4931");  // longer than an entry holds
+    const std::string largest = keel("INCRBYFLOAT largest 2e4931");  // longer than an entry holds
     CHECK(largest.substr(0, 7) == "$4932\r\n");
     CHECK(keel("GET largest") == largest);
 }
