@@ -86,6 +86,7 @@ CHECK_NEEDS=(
     "hnswlib (a benchmark)     | has_header hnswlib/hnswlib.h           | libhnswlib-dev"
     "flake8                    | has_program flake8                     | flake8"
     "mypy                      | has_program mypy                       | mypy"
+    "python3-pytest (its types) | has_python pytest                     | python3-pytest"
     "shellcheck                | has_program shellcheck                 | shellcheck"
     "ESLint                    | has_program eslint                     | eslint"
 )
