@@ -87,6 +87,22 @@ def test_the_estimate_counts_a_replaced_collection_once(group):
             voter.wait_log("no data received for 2 s", 30)
 
 
+@pytest.mark.parametrize("new_fields, announced", [(5000, [0]), (20_000, [3, 0])])
+def test_a_merge_is_announced_again_only_if_its_estimate_more_than_doubles(group, new_fields, announced):
+    eu, us = group
+    state = replication(eu.servers[0])
+    with eu.servers[0].client() as replica:  # it never acknowledges, so the primary waits after the announcement
+        assert replica("PSYNC", state["master_replid"], int(state["master_repl_offset"]) + 1) == "CONTINUE"
+        stalls = (int(command[-1].split()[-1]) for command in iter(replica.read, None) if command[-1].startswith(b"keel1 stall "))
+        with group.partitioned():
+            us(*MANY_MEMBERS)
+            next_millisecond()
+            eu("HSET", "s:k", "first", 1)
+        assert next(stalls) == 1
+        eu("HSET", "s:k", *range(2 * new_fields))
+        assert [next(stalls) for _ in announced] == announced
+
+
 def test_the_timeout_of_the_receiving_site_grows_with_the_record(group):
     eu, us = group
     primary, voter, slow_voter = eu.servers
