@@ -6,7 +6,8 @@ import time
 import pytest
 
 from group import call, replication, together
-from keel import keel_only, stopped, wait_for
+from keel import keel_only, plain_only, stopped, wait_for
+from sentinels import acquainted, address_of, named_by, start_sentinel
 from site_harness import SiteGroup, next_millisecond
 
 pytestmark = keel_only
@@ -118,6 +119,7 @@ def test_the_timeout_of_the_receiving_site_grows_with_the_record(group):
         us.wait_link(eu, "down", "site-timeout")
 
 
+@plain_only  # with TLS, no vote request reaches a stopped server: see the next test
 def test_a_primary_that_was_replaced_in_a_stall_lets_its_successor_finish(group):
     """It cannot get the announcement of its successor. If Sentinel promoted it, the two would alternate forever."""
     eu, us = group
@@ -134,6 +136,28 @@ def test_a_primary_that_was_replaced_in_a_stall_lets_its_successor_finish(group)
             stall.close()
             wait_for(lambda: replication(primary).get("slave_priority") == "0")
             wait_for(lambda: is_candidate(primary), 60, what="the end of the wait for a silent successor")
+
+
+def test_sentinel_skips_a_primary_that_has_not_heard_of_its_successor(group, start):
+    old, *voters = group[0].servers
+    sentinel = start_sentinel(start, "keel", address_of(old), 1)
+    acquainted([sentinel])
+    assert call(old, "ACL", "SETUSER", "default", "-replconf") == "OK"  # it refuses vote requests
+    with contextlib.ExitStack() as stall:
+        stall.enter_context(stopped(old))
+        wait_for(lambda: named_by(sentinel) != address_of(old), 30)
+        successor, other = sorted(voters, key=lambda voter: address_of(voter) != named_by(sentinel))
+        together(successor, other)
+        with stopped(successor):
+            with stopped(other):
+                sentinel.wait_log("failover-abort-no-good-slave", 30)
+                stall.close()
+                sentinel.wait_log(f"-sdown slave 127.0.0.1:{old.port}")
+                time.sleep(3)
+                assert replication(old)["role"] == "master"
+                assert f"+selected-slave slave 127.0.0.1:{old.port}" not in sentinel.log()
+                assert call(old, "ACL", "SETUSER", "default", "+@all") == "OK"
+            wait_for(lambda: any(named_by(sentinel) == address_of(one) and call(one, "SET", "k", 1) == "OK" for one in (old, other)), 60)
 
 
 def test_a_silent_primary_is_replaced_after_the_merge(group):
