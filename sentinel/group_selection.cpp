@@ -35,9 +35,7 @@ const char* Group::disqualification(const Instance& replica, std::int64_t since_
     if (lineage_.is_elected_successor(report, primary.report)) return nullptr;
     if (report.priority == 0) return "has priority 0";
     // It reports its priority only after the other voters have told it of its successor.
-    const bool was_replaced = report.is_primary && report.is_voter && report.voter_epoch < primary.report.voter_epoch &&
-                              lineage_.generation(report) < lineage_.generation(primary.report);
-    if (was_replaced && !is_forced) return "is the primary of an earlier epoch";
+    if (lineage_.leads_earlier_epoch(report) && !is_forced) return "is the primary of an earlier epoch";
     if (!report.is_voter && !replica.was_promoted && has_voters()) return "is not a voter";
     // A planned failover must not replace a working primary with older data.
     const bool primary_works =

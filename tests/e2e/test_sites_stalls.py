@@ -138,26 +138,40 @@ def test_a_primary_that_was_replaced_in_a_stall_lets_its_successor_finish(group)
             wait_for(lambda: is_candidate(primary), 60, what="the end of the wait for a silent successor")
 
 
-def test_sentinel_skips_a_primary_that_has_not_heard_of_its_successor(group, start):
-    old, *voters = group[0].servers
+@contextlib.contextmanager
+def replaced_primary(site, start):
+    """Only the old primary and Sentinel run in the block. The successor has not replied since the failover ended."""
+    old, successor, other = site.servers
     sentinel = start_sentinel(start, "keel", address_of(old), 1)
     acquainted([sentinel])
     assert call(old, "ACL", "SETUSER", "default", "-replconf") == "OK"  # it refuses vote requests
+    assert call(other, "ACL", "SETUSER", "default", "-info") == "OK"  # not selected, and the failover waits for it
     with contextlib.ExitStack() as stall:
         stall.enter_context(stopped(old))
-        wait_for(lambda: named_by(sentinel) != address_of(old), 30)
-        successor, other = sorted(voters, key=lambda voter: address_of(voter) != named_by(sentinel))
-        together(successor, other)
+        wait_for(lambda: named_by(sentinel) == address_of(successor), 30)
+        wait_for(lambda: call(other, "ROLE")[2:4] == [successor.port, b"connected"], 30)
         with stopped(successor):
+            assert call(other, "ACL", "SETUSER", "default", "+info") == "OK"
+            sentinel.wait_log("switch-master", 30)
             with stopped(other):
                 sentinel.wait_log("failover-abort-no-good-slave", 30)
                 stall.close()
                 sentinel.wait_log(f"-sdown slave 127.0.0.1:{old.port}")
-                time.sleep(3)
-                assert replication(old)["role"] == "master"
-                assert f"+selected-slave slave 127.0.0.1:{old.port}" not in sentinel.log()
+                yield old, sentinel
                 assert call(old, "ACL", "SETUSER", "default", "+@all") == "OK"
             wait_for(lambda: any(named_by(sentinel) == address_of(one) and call(one, "SET", "k", 1) == "OK" for one in (old, other)), 60)
+
+
+def test_sentinel_skips_a_primary_that_has_not_heard_of_its_successor(group, start):
+    with replaced_primary(group[0], start) as (old, sentinel):
+        sentinel.wait_log(f"{old.port} is the primary of an earlier epoch", 60)  # after twice failover-timeout
+        assert f"+selected-slave slave 127.0.0.1:{old.port}" not in sentinel.log()
+
+
+def test_sentinel_failover_selects_a_replaced_primary(group, start):
+    with replaced_primary(group[0], start) as (old, sentinel):
+        wait_for(lambda: call(sentinel, "SENTINEL", "FAILOVER", "group") == "OK", 30)
+        sentinel.wait_log(f"selected-slave slave 127.0.0.1:{old.port}", 30)
 
 
 def test_a_silent_primary_is_replaced_after_the_merge(group):
