@@ -34,8 +34,13 @@ const char* Group::disqualification(const Instance& replica, std::int64_t since_
         return nullptr;
     if (lineage_.is_elected_successor(report, primary.report)) return nullptr;
     if (report.priority == 0) return "has priority 0";
-    // It reports its priority only after the other voters have told it of its successor.
-    if (lineage_.leads_earlier_epoch(report) && !is_forced) return "is the primary of an earlier epoch";
+    // After a stall, a replaced primary reports its priority only when the other voters have told it of its successor.
+    // They may be gone, so the wait is limited. If the successor has lost the data, this copy counts at once.
+    constexpr std::int64_t kStepDownUs = 5 * kSecondUs;
+    const std::int64_t now_us = clock_.steady_us();
+    const bool may_step_down = replica.awaits_demotion && report.is_primary && report.is_voter &&
+                               now_us - replica.sdown_changed_us < kStepDownUs;
+    if (may_step_down && !is_forced && diverged_us_ == 0) return "is a replaced primary that has just returned";
     if (!report.is_voter && !replica.was_promoted && has_voters()) return "is not a voter";
     // A planned failover must not replace a working primary with older data.
     const bool primary_works =
@@ -46,7 +51,6 @@ const char* Group::disqualification(const Instance& replica, std::int64_t since_
     if (!lineage_.includes(report) && (report.began_empty || primary_data_ == PrimaryData::lost) &&
         !is_operators_choice)
         return "lacks the group's data (SENTINEL FAILOVER promotes it anyway while the primary is down)";
-    const std::int64_t now_us = clock_.steady_us();
     std::int64_t failed_us = primary.is_sdown ? primary.sdown_changed_us : now_us;
     if (primary.info_us != 0 && !primary.report.is_primary) failed_us = std::min(failed_us, primary.role_us);
     if (report.link_down_s * 1000 > (now_us - failed_us) / kMsUs + 10 * settings_.down_after_ms)

@@ -17,8 +17,6 @@ bool Lineage::record(const ServerReport& primary) {
         if (ids_.size() > kMaxIds) ids_.pop_front();
         has_changed = true;
     }
-    // Until a failover ends, the last report of the old primary is recorded again.
-    if (generation(primary) == latest_generation()) voter_epoch_ = primary.voter_epoch;
     return has_changed;
 }
 
@@ -38,11 +36,6 @@ bool Lineage::is_elected_successor(const ServerReport& report, const ServerRepor
     if (!report.has_majority || !primary.has_voters || generation(report) != latest_generation()) return false;
     return report.voter_epoch > primary.voter_epoch ||
            (report.voter_epoch == primary.voter_epoch && !primary.is_primary);
-}
-
-bool Lineage::leads_earlier_epoch(const ServerReport& report) const {
-    return report.is_primary && report.is_voter && report.voter_epoch < voter_epoch_ &&
-           generation(report) < latest_generation();
 }
 
 std::uint64_t Lineage::shared_offset(const ServerReport& report) const {

@@ -31,15 +31,12 @@ class Lineage {
     [[nodiscard]] std::uint64_t shared_offset(const ServerReport& report) const;
     // Whether the voters have elected this server in place of `primary`, whose report may be old.
     [[nodiscard]] bool is_elected_successor(const ServerReport& report, const ServerReport& primary) const;
-    // Whether this voter still reports itself as the primary, although a later one has been recorded.
-    [[nodiscard]] bool leads_earlier_epoch(const ServerReport& report) const;
     [[nodiscard]] const std::deque<std::string>& ids() const { return ids_; }
 
   private:
     [[nodiscard]] std::int64_t index_of(const std::string& id) const;
 
     std::deque<std::string> ids_;
-    std::int64_t voter_epoch_ = 0;  // of the latest generation's primary, which may not reply again after its promotion
 };
 
 }  // namespace keel::sentinel

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """A record that blocks a site's primary must not cause a failover: each successor would be blocked by it too."""
 import contextlib
+import signal
 import time
 
 import pytest
 
 from group import call, replication, together
 from keel import keel_only, plain_only, stopped, wait_for
-from sentinels import acquainted, address_of, named_by, start_sentinel
+from sentinels import acquainted, address_of, fields, named_by, start_sentinel
 from site_harness import SiteGroup, next_millisecond
 
 pytestmark = keel_only
@@ -119,7 +120,7 @@ def test_the_timeout_of_the_receiving_site_grows_with_the_record(group):
         us.wait_link(eu, "down", "site-timeout")
 
 
-@plain_only  # with TLS, no vote request reaches a stopped server: see the next test
+@plain_only  # with TLS, no vote request reaches a stopped server: see the Sentinel tests below
 def test_a_primary_that_was_replaced_in_a_stall_lets_its_successor_finish(group):
     """It cannot get the announcement of its successor. If Sentinel promoted it, the two would alternate forever."""
     eu, us = group
@@ -140,38 +141,46 @@ def test_a_primary_that_was_replaced_in_a_stall_lets_its_successor_finish(group)
 
 @contextlib.contextmanager
 def replaced_primary(site, start):
-    """Only the old primary and Sentinel run in the block. The successor has not replied since the failover ended."""
+    """The block starts when the other voters have crashed. The old primary continues after it, unaware of the failover."""
     old, successor, other = site.servers
+    assert call(old, "SET", "k", 1) == "OK"
+    assert call(other, "CONFIG", "SET", "replica-priority", 0) == "OK"
     sentinel = start_sentinel(start, "keel", address_of(old), 1)
     acquainted([sentinel])
     assert call(old, "ACL", "SETUSER", "default", "-replconf") == "OK"  # it refuses vote requests
-    assert call(other, "ACL", "SETUSER", "default", "-info") == "OK"  # not selected, and the failover waits for it
-    with contextlib.ExitStack() as stall:
-        stall.enter_context(stopped(old))
-        wait_for(lambda: named_by(sentinel) == address_of(successor), 30)
-        wait_for(lambda: call(other, "ROLE")[2:4] == [successor.port, b"connected"], 30)
-        with stopped(successor):
-            assert call(other, "ACL", "SETUSER", "default", "+info") == "OK"
-            sentinel.wait_log("switch-master", 30)
-            with stopped(other):
-                sentinel.wait_log("failover-abort-no-good-slave", 30)
-                stall.close()
-                sentinel.wait_log(f"-sdown slave 127.0.0.1:{old.port}")
-                yield old, sentinel
-                assert call(old, "ACL", "SETUSER", "default", "+@all") == "OK"
-            wait_for(lambda: any(named_by(sentinel) == address_of(one) and call(one, "SET", "k", 1) == "OK" for one in (old, other)), 60)
+    with stopped(old):
+        sentinel.wait_log("switch-master", 60)
+        for server in (other, successor):
+            server.kill(signal.SIGKILL)
+            server.wait_exit()
+        sentinel.wait_log("failover-abort-no-good-slave", 30)
+        yield sentinel
+    sentinel.wait_log(f"-sdown slave 127.0.0.1:{old.port}", 30)
 
 
-def test_sentinel_skips_a_primary_that_has_not_heard_of_its_successor(group, start):
-    with replaced_primary(group[0], start) as (old, sentinel):
-        sentinel.wait_log(f"{old.port} is the primary of an earlier epoch", 60)  # after twice failover-timeout
-        assert f"+selected-slave slave 127.0.0.1:{old.port}" not in sentinel.log()
+def test_sentinel_gives_a_replaced_primary_five_seconds_to_step_down(group, start):
+    with replaced_primary(group[0], start) as sentinel:
+        returned = time.monotonic()
+    wait_for(lambda: named_by(sentinel) == address_of(group[0].servers[0]), 30)
+    assert time.monotonic() - returned >= 5
 
 
-def test_sentinel_failover_selects_a_replaced_primary(group, start):
-    with replaced_primary(group[0], start) as (old, sentinel):
-        wait_for(lambda: call(sentinel, "SENTINEL", "FAILOVER", "group") == "OK", 30)
-        sentinel.wait_log(f"selected-slave slave 127.0.0.1:{old.port}", 30)
+def test_sentinel_failover_does_not_wait_for_a_replaced_primary(group, start):
+    old = group[0].servers[0]
+    with replaced_primary(group[0], start) as sentinel:
+        assert call(sentinel, "SENTINEL", "SET", "group", "quorum", 2) == "OK"  # no automatic failover
+    wait_for(lambda: any(fields(one)["runid"] for one in call(sentinel, "SENTINEL", "REPLICAS", "group") if fields(one)["port"] == str(old.port)), 30)
+    assert call(sentinel, "SENTINEL", "FAILOVER", "group") == "OK"
+    wait_for(lambda: named_by(sentinel) == address_of(old), 30)
+
+
+def test_sentinel_prefers_a_replaced_primary_to_an_empty_successor(group, start):
+    old, successor, _ = group[0].servers
+    with replaced_primary(group[0], start) as sentinel:
+        pass
+    start({"port": successor.port})
+    wait_for(lambda: named_by(sentinel) == address_of(old), 30)
+    assert call(old, "GET", "k") == b"1"
 
 
 def test_a_silent_primary_is_replaced_after_the_merge(group):
