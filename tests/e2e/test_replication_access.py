@@ -164,3 +164,17 @@ def test_replication_users_keep_voting_through_a_rolling_restart(start, binary, 
             linked(*[other for other in servers if other is not candidate])
             wait_until_ready(servers)
         assert "keel-voter" not in str([call(one, "ACL", "LOG") for one in servers])
+
+
+def test_a_refused_acknowledgement_does_not_corrupt_the_stream(start):
+    first = primary(start, USERS)
+    replica = replica_of(start, first, USERS)
+    linked(replica)
+    with first.client() as c:
+        assert c.pipeline([["SET", "k", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
+        assert c("ACL", "SETUSER", "own", "-replconf") == "OK"
+        wait_for(lambda: c("ACL", "LOG"), 30)
+        assert c("ACL", "SETUSER", "own", "+replconf") == "OK"
+        assert c.pipeline([["SET", "k", 2], ["WAIT", 1, 25000]]) == ["OK", 1]
+        assert b"sync_full:1\r" in c("INFO", "stats")
+    assert call(replica, "GET", "k") == b"2"
