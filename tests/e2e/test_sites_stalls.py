@@ -169,7 +169,8 @@ def test_sentinel_failover_does_not_wait_for_a_replaced_primary(group, start):
     old = group[0].servers[0]
     with replaced_primary(group[0], start) as sentinel:
         assert call(sentinel, "SENTINEL", "SET", "group", "quorum", 2) == "OK"  # no automatic failover
-    wait_for(lambda: any(fields(one)["runid"] for one in call(sentinel, "SENTINEL", "REPLICAS", "group") if fields(one)["port"] == str(old.port)), 30)
+    wait_for(lambda: any(one["runid"] and one["port"] == str(old.port)
+                         for one in map(fields, call(sentinel, "SENTINEL", "REPLICAS", "group"))), 30)
     assert call(sentinel, "SENTINEL", "FAILOVER", "group") == "OK"
     wait_for(lambda: named_by(sentinel) == address_of(old), 30)
 
