@@ -190,8 +190,9 @@ def test_a_voter_that_waits_for_a_snapshot_keeps_its_primary_while_the_third_is_
         configure([primary], {"rdb-key-save-delay": 0})
         time.sleep(1)  # several rounds of the pre-vote
         assert call(primary, "BGSAVE", "CANCEL") == "Background saving cancelled"
-        assert serving(servers[:2]) is primary
-    assert "Stepping down" not in primary.log()
+        # If the resync ends before either server's next tick, the pending pre-vote can still succeed.
+        assert call(serving(servers[:2]), "EXISTS", *range(4)) == 4
+    assert primary.log().partition("Stepping down")[0].count("Snapshot sent") == 3
 
 
 @pytest.mark.parametrize("restarts", [False, True])
