@@ -21,7 +21,7 @@ SECONDS_AFTER_ERROR = 0.3
 SCRIPT = "redis.call('HINCRBY', KEYS[1], ARGV[1], 1) return redis.call('HINCRBY', KEYS[1], 'total', 1)"
 # Errors that faults, failovers and migrations cause.
 EXPECTED_ERROR = re.compile(r"MOVED|ASK|TRYAGAIN|CLUSTERDOWN|cluster is down|LOADING|MASTERDOWN|READONLY|NOREPLICAS|MISCONF|OOM|EXECABORT"
-                            r"|UNCERTAIN|max number of clients")
+                            r"|UNCERTAIN|BUSY Redis|max number of clients")
 
 
 def commands_of(write: Write) -> list[Command]:

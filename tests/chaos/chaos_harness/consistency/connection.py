@@ -9,8 +9,8 @@ from .. import config
 from ..clients import Command
 from ..options import Options
 
-# After these errors nothing was done (docs/reference/errors.md).
-REFUSALS = {"NOREPLICAS", "READONLY", "MOVED", "ASK", "TRYAGAIN", "LOADING", "CLUSTERDOWN", "MASTERDOWN"}
+# After these errors nothing was done (docs/reference/errors.md). BUSY follows a pause that began during a script.
+REFUSALS = {"NOREPLICAS", "READONLY", "MOVED", "ASK", "TRYAGAIN", "LOADING", "CLUSTERDOWN", "MASTERDOWN", "BUSY"}
 # After these the outcome is unknown.
 UNKNOWN_OUTCOMES = {"UNCERTAIN", "MISCONF"}
 
