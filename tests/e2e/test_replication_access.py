@@ -178,3 +178,10 @@ def test_a_refused_acknowledgement_does_not_corrupt_the_stream(start):
         assert c.pipeline([["SET", "k", 2], ["WAIT", 1, 25000]]) == ["OK", 1]
         assert b"sync_full:1\r" in c("INFO", "stats")
     assert call(replica, "GET", "k") == b"2"
+
+
+def test_voters_replace_a_primary_that_refuses_their_acknowledgements(start):
+    first, *others = voter_group(start, USERS)
+    assert call(first, "ACL", "SETUSER", "own", "-replconf") == "OK"
+    first.wait_log("Disconnecting the replica at .*NOPERM", 30)
+    wait_for(lambda: any(replication(one)["role"] == "master" for one in others), 60)
