@@ -369,11 +369,13 @@ void Replicator::forget(const Session& session) {
 
 bool Replicator::Parts::begin_snapshot(const repl::SnapshotRequest& wish) {
     if (deps.source.running() || deps.append_log.child_running()) return false;
-    if (deps.loading.active()) return false;
+    if (deps.loading.active() || deps.clock.steady_us() < snapshot_retry_us) return false;
     deps.stream.hand_over();
     if (!node.follows()) deps.stream.reselect();  // the stream behind the snapshot begins with its database
     if (const Status started = sender.start(wish); !started) {
         log_warning("Cannot create a snapshot for replicas: {}", started.error().text());
+        constexpr std::int64_t kRetryUs = 1'000'000;
+        snapshot_retry_us = deps.clock.steady_us() + kRetryUs;
         return false;
     }
     return true;

@@ -5,6 +5,7 @@ import socket
 import struct
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -329,3 +330,17 @@ def test_failover_does_not_time_out_while_the_replica_may_have_taken_over(start)
             connection.sendall(b"+CONTINUE\r\n")
             wait_for(lambda: replication(server)["master_failover_state"] == "no-failover")
             assert replication(server)["role"] == "slave"
+
+
+def test_a_snapshot_that_cannot_start_is_retried_once_a_second(start, tmp_path):
+    directory = tmp_path / "data"
+    directory.mkdir()
+    first = primary(start, {"dir": str(directory), "repl-diskless-sync": "no"})
+    obstacle = directory / f"temp-repl-{first.pid}.rdb"
+    obstacle.mkdir()
+    began = time.monotonic()
+    replica = replica_of(start, first)
+    wait_for(lambda: first.log().count("Cannot create a snapshot for replicas") >= 3, 30)
+    assert time.monotonic() - began > 1.5
+    obstacle.rmdir()
+    linked(replica)
