@@ -49,6 +49,7 @@ class Node:
         self.starts = 0
         self.environment: dict[str, str] = {}
         self.stalled = False  # by pause() or hung_disk(), so it need not reply
+        self._pauses = 0
         self._options = options
         self._network = network
         self._sentinel = sentinel
@@ -120,6 +121,7 @@ class Node:
     def pause(self) -> None:
         assert self._process is not None
         self._process.send_signal(signal.SIGSTOP)
+        self._pauses += 1
         self.stalled = True
 
     def resume(self) -> None:
@@ -164,6 +166,12 @@ class Node:
         if self._process is not None and self.has_exited():
             last_lines = " | ".join(self.log.read_text(errors="replace").splitlines()[-2:])
             raise Violation(check, f"{self} exited with status {self._process.returncode}: {last_lines}")
+
+    def check_slow_scripts(self) -> None:
+        """Clients accept BUSY, because each pause may interrupt one script."""
+        count = self.log.read_bytes().count(b"Slow script detected")
+        if count > self._pauses:
+            raise Violation(Check.COMMAND, f"{self} logged {count} slow scripts, but was paused {self._pauses} times")
 
     def call(self, *arguments: Argument) -> Any:
         return self.pipeline([arguments])[0]

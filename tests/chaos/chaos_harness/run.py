@@ -104,6 +104,8 @@ class Run:
                 checks.check_replicas(self._deployment)
             checks.check_restart(self._deployment)
             self._verify(Promise.CHECKED if self._plan.options.persistent else Promise.NOTHING)
+            for node in self._deployment.nodes:
+                node.check_slow_scripts()
             self._ledger.check_coverage()
             if suite:
                 suite.check_coverage()
