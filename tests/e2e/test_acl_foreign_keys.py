@@ -105,7 +105,7 @@ SAMPLES = {
     "ft.explaincli": [INDEX + "own *"],
     "ft.get": [INDEX + "own @hash"],
     "ft.hybrid": [INDEX + "FT.ALTER own SCHEMA ADD v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2;own SEARCH * VSIM v x LOAD *"],
-    "ft.info": [INDEX + "own"],
+    "ft.info": [INDEX + "FT.SEARCH own *;own"],  # the query waits until the index is built
     "ft.mget": [INDEX + "own @hash @hash2"],
     "ft.profile": [INDEX + "own SEARCH QUERY *"],
     "ft.search": [INDEX + "own * INKEYS 1 @hash"],
