@@ -400,3 +400,9 @@ std::optional<CertificateFacts> TlsContext::authority(std::int64_t now_ms) const
 }
 
 }  // namespace keel
+
+#ifdef __SANITIZE_THREAD__
+// The first handshake caches the key identifier of a shared certificate. OpenSSL publishes it with an atomic flag
+// (ossl_x509v3_cache_extensions), which TSan cannot see in an uninstrumented library.
+extern "C" [[gnu::visibility("default")]] const char* __tsan_default_suppressions() { return "race:^ASN1_STRING_cmp$"; }
+#endif
