@@ -149,7 +149,7 @@ def test_an_error_in_the_last_row_replaces_the_whole_reply(c):
 def test_memory_is_limited(c, clauses):
     fill(c, 400, "x" * 8000)
     long_string = "format('%s', @n%s)" % ("%s" * 121, ", @padding" * 120)
-    assert "256 MB" in c(*command(f'LOAD 1 padding APPLY "{long_string}" AS x {clauses}'))
+    assert "256 MB" in c(*command(f'TIMEOUT 0 LOAD 1 padding APPLY "{long_string}" AS x {clauses}'))
 
 
 def test_cold_values_are_loaded(start):
@@ -233,7 +233,11 @@ def test_cursors_have_their_own_memory_limit(start, policy):
         maxmemory = stat(c, "used_memory") + 3_000_000
         assert c("CONFIG", "SET", "maxmemory", maxmemory) == "OK"
         words = command("LIMIT 0 50 LOAD 1 padding SORTBY 1 @padding WITHCURSOR COUNT 1")
-        replies = [c(*words) for _ in range(40)]
+        replies = []
+        for _ in range(40):
+            replies.append(c(*words))
+            # The rows of a refused query count until the background thread has freed them.
+            wait_for(lambda: stat(c, "used_memory") - stat(c, "mem_not_counted_for_evict") < maxmemory - 2_000_000)
         assert (c("SET", "new", 1), c("DBSIZE")) == ("OK", 1001)
         assert "a quarter of 'maxmemory'" in replies[-1]
         cursors = [reply[1] for reply in replies if not isinstance(reply, Error)]

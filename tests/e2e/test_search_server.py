@@ -139,9 +139,10 @@ def test_the_settings_and_metrics_of_queries(start):
 
 @pytest.mark.parametrize("prefix", [[], ["EVAL", SCRIPT, 0]], ids=["plain", "scripts"])
 def test_a_transaction_sees_its_own_index_and_writes(c, prefix):
-    run(c, *documents(SIZE))
+    size = SIZE // 20 if SANITIZED else SIZE  # a transaction gives the build half a second
+    run(c, *documents(size))
     requests = [CREATE.split(), COUNT, ["DEL", "doc:1"], COUNT, ["FT.DROPINDEX", "i", "DD"], ["DBSIZE"]]
-    assert run(c, "MULTI", *(prefix + one for one in requests), "EXEC")[-1] == ["OK", [SIZE], 1, [SIZE - 1], "OK", 0]
+    assert run(c, "MULTI", *(prefix + one for one in requests), "EXEC")[-1] == ["OK", [size], 1, [size - 1], "OK", 0]
 
 
 def test_an_index_follows_its_database(c):

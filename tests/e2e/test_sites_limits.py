@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from keel import hang_timeout, keel_only, plain_only, wait_for
+from keel import THREAD_SANITIZED, hang_timeout, keel_only, plain_only, wait_for
 from levels import code, faulty_fsync
 from site_harness import form_group
 
@@ -15,6 +15,7 @@ pytestmark = keel_only
 
 
 @pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+@pytest.mark.skipif(THREAD_SANITIZED, reason="this sanitizer makes a site lag by 10 seconds, after which the history counts")
 def test_a_range_removal_neither_evicts_nor_refuses_local_keys(start, policy):
     eu, _ = group = form_group(start, config={"maxmemory-policy": policy})
     for batch in range(10):
