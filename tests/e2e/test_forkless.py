@@ -172,10 +172,12 @@ def test_a_final_fsync_that_hangs_fails_the_save(start):
 
 
 def test_a_voter_that_waits_for_its_snapshot_does_not_block_a_failover(start):
-    old, slow, other = voter_group(start, {**FORKLESS, "consistency-election-timeout": 1000, "snapshot-stall-timeout": 3600})
-    with old.client() as c, slow.client() as s:
+    old, slow, other = voter_group(start, {**FORKLESS, "snapshot-stall-timeout": 3600})
+    with old.client() as c, slow.client() as s, other.client() as o:
         fill(c, "large", "set")
         together(old, slow, other)
+        for client in (c, s, o):  # only now, as filling can stall a slow primary for longer
+            assert client("CONFIG", "SET", "consistency-election-timeout", 1000) == "OK"
         assert s.pipeline([["CONFIG", "SET", "slice-delay", HOLD_US], ["BGSAVE"]]) == ["OK", STARTED]
         c.pipeline([["SADD", "large", "new"], *(["SET", i, "x" * 10000] for i in range(300))])
         together(old, other)
