@@ -147,9 +147,10 @@ def test_an_error_in_the_last_row_replaces_the_whole_reply(c):
 
 @pytest.mark.parametrize("clauses", ["", "GROUPBY 1 @x GROUPBY 0"], ids=["reply", "groups"])
 def test_memory_is_limited(c, clauses):
+    assert c("CONFIG", "SET", "search-time-limit-ms", 0) == "OK"  # which a sanitized server may reach first
     fill(c, 400, "x" * 8000)
     long_string = "format('%s', @n%s)" % ("%s" * 121, ", @padding" * 120)
-    assert "256 MB" in c(*command(f'TIMEOUT 0 LOAD 1 padding APPLY "{long_string}" AS x {clauses}'))
+    assert "256 MB" in c(*command(f'LOAD 1 padding APPLY "{long_string}" AS x {clauses}'))
 
 
 def test_cold_values_are_loaded(start):
