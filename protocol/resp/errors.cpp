@@ -16,8 +16,9 @@ constexpr std::size_t kEchoBytes = 128;
 // The beginning of `text`, as C would print it: it ends at a NUL.
 Bytes echo(Bytes text, std::size_t most = kEchoBytes) { return text.substr(0, std::min(text.find('\0'), most)); }
 
-// An error is one line.
+// An error is one line. Redis drops line breaks at its end.
 Error line(std::string text) {
+    text.erase(text.find_last_not_of("\r\n") + 1);
     for (char& c : text) {
         if (c == '\r' || c == '\n') c = ' ';
     }

@@ -78,7 +78,7 @@ void Reply::simple(Bytes text) { line('+', text); }
 void Reply::error(Bytes text) {
     ++errors_written_;
     last_error_.assign(text);
-    line('-', text);
+    line('-', text.substr(0, text.find_last_not_of("\r\n") + 1));
 }
 
 void Reply::bulk_digits(std::int64_t value) {

@@ -150,6 +150,7 @@ TEST_CASE("hexpire: what is refused") {
         {"HSETEX h FNX FIELDS", "ERR wrong number of arguments for 'hsetex' command"},
         {"HSETEX h KEEPTTL FXX x EX", "ERR unknown argument: x"},
         {"HSETEX h FXX a b c", "ERR unknown argument: a"},
+        {R"(HSETEX h FXX "a\nb\r\n" b c)", "ERR unknown argument: a b"},
     };
     for (const auto& [line, error] : refused) {
         CAPTURE(line);
