@@ -51,9 +51,10 @@ bool is_routine_traffic(const Call& call) {
     if (name == "store|next" || name == "store|done" || (name == "store|invalidate" && call.words.size() > 3))
         return true;
     if (name == "sitelink|keys" || name == "sitelink|digests") return true;  // the batches of SITE VERIFY
-    return call.command->name() == "replconf" && call.words.size() > 1 &&
-           (equal_nocase(call.words[1], "ack") || equal_nocase(call.words[1], "keel-voter") ||
-            equal_nocase(call.words[1], "keel-verify"));
+    if (name != "replconf" || call.words.size() < 2) return false;
+    // Everything that a replica sends after PSYNC: a refusal would close its link.
+    static constexpr Bytes kOptions[] = {"ack", "keel-voter", "keel-verify", "keel-settings", "keel-stream"};
+    return std::ranges::any_of(kOptions, [&call](Bytes option) { return equal_nocase(call.words[1], option); });
 }
 
 // This request is a client's own, but its session is already obeyed when it ends.

@@ -311,6 +311,21 @@ def test_refusal_and_recovery(start):
     assert ("flushall", "script", "rejected", "MISCONF") in select(lines, "command", "via", "outcome", "error")
 
 
+def test_refusal_keeps_the_links_of_replicas(start):
+    server = primary(start, {"audit-file": FILE, "audit-on-error": "refuse"})
+    replica = replica_of(start, server)
+    linked(replica)
+    with server.client() as c, replica.client() as r:
+        assert c.pipeline([["SET", "k", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
+        limit_file_size(server, 1)
+        wait_for(lambda: c("KEYS", "x") == MISCONF)
+        assert r("CONFIG", "SET", "maxmemory-policy", "allkeys-lru") == "OK"
+        wait_for(lambda: re.search(b"settings_mismatches:1|connected_slaves:0", c("INFO", "settings", "replication")), 30)
+        assert b"connected_slaves:1" in c("INFO", "replication")
+        assert c("REPLCONF", "keel-stream", "stop", "odd") != MISCONF
+    limit_file_size(server, resource.RLIM_INFINITY)
+
+
 def test_shutdown_while_the_log_cannot_be_written(start):
     server = start(dict(AUDITED, loglevel="nothing"))
     limit_file_size(server, 1)
