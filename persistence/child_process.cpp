@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <pthread.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -26,6 +27,22 @@
 #include "protocol/base/number.h"
 
 namespace keel {
+
+// Before LLVM 18, ASan does not lock its allocator and stack depot around fork(), so a child can deadlock in malloc().
+// GCC's shared runtime has the same fault, but does not export these functions.
+#if defined(__clang__) && __clang_major__ < 18
+#if __has_feature(address_sanitizer)
+void lock_asan_allocator() asm("_ZN6__asan18asan_mz_force_lockEv");
+void unlock_asan_allocator() asm("_ZN6__asan20asan_mz_force_unlockEv");
+void lock_asan_stacks() asm("_ZN11__sanitizer17StackDepotLockAllEv");
+void unlock_asan_stacks() asm("_ZN11__sanitizer19StackDepotUnlockAllEv");
+
+[[gnu::constructor]] static void make_asan_fork_safe() {
+    pthread_atfork(lock_asan_stacks, unlock_asan_stacks, unlock_asan_stacks);
+    pthread_atfork(lock_asan_allocator, unlock_asan_allocator, unlock_asan_allocator);
+}
+#endif
+#endif
 
 namespace {
 
