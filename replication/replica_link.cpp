@@ -600,6 +600,7 @@ void ReplicaLink::begin_streaming(int db) {
     state_ = State::streaming;
     has_primary_data_ = was_up_ = !is_load_inherited_;
     keeps_since_us_ = 0;
+    began_empty_.clear();  // the next handshake does not replace it if the primary refuses REPLCONF
     if (const auto position = owner_.position()) last_primary_replid_ = position->id;
     last_error_.clear();
     reader_.begin(db);

@@ -10,6 +10,7 @@
 #include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
+#include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/cluster/cluster_node.h"
 #include "server/core/request_tracer.h"
@@ -559,8 +560,9 @@ Ran Dispatcher::reject(Session& session, Call& call, Error error) {
     if (call.command != nullptr) ++call.command->stats.rejected;
     // A replica gets no replies, so it would consider its link healthy while its ACKs are refused.
     if (session.client_class == ClientClass::replica) {
-        log_warning("Disconnecting the replica at {}, as its command was refused: {}", session.peer_address,
-                    quoted(error.text()));
+        const Bytes text = error.text();
+        log_warning("Disconnecting the replica at {}, as its command was refused with {}: {}", session.peer_address,
+                    text.substr(0, text.find(' ')), user_data(quoted(text)));
         server_.clients.close(session);
     }
     return Ran::done;

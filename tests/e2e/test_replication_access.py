@@ -180,6 +180,25 @@ def test_a_refused_acknowledgement_does_not_corrupt_the_stream(start):
     assert call(replica, "GET", "k") == b"2"
 
 
+def test_a_refused_command_of_a_replica_is_logged_without_user_data(start):
+    first = primary(start, {**USERS, "hide-user-data-from-log": "yes"})
+    linked(replica_of(start, first, USERS))
+    assert call(first, "ACL", "SETUSER", "own", "-replconf") == "OK"
+    first.wait_log("Disconnecting the replica at .*NOPERM", 30)
+    assert "User own" not in first.log()
+
+
+def test_a_refused_handshake_is_not_taken_for_a_restart(start):
+    first = primary(start, USERS)
+    replica = replica_of(start, first, USERS)
+    linked(replica)
+    with first.client() as c:
+        assert c.pipeline([["SET", "k", 1], ["WAIT", 1, 25000]]) == ["OK", 1]
+        assert c("ACL", "SETUSER", "own", "-replconf", "-psync") == "OK"
+    replica.wait_log("restarted without data|NOPERM.*psync", 30)
+    assert "restarted without data" not in replica.log()
+
+
 def test_voters_replace_a_primary_that_refuses_their_acknowledgements(start):
     first, *others = voter_group(start, USERS)
     assert call(first, "ACL", "SETUSER", "own", "-replconf") == "OK"
