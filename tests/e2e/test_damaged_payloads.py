@@ -30,6 +30,11 @@ def crc64(data):
     return crc
 
 
+def corpus():
+    folder = os.path.join(keel.ROOT, "tests", "fuzz", "corpus", "restore_fuzz")
+    return [open(f, "rb").read() for f in sorted(glob.glob(os.path.join(folder, "*")))]
+
+
 def payload(seed):
     """Of a seed: which version, then tag and value."""
     body = seed[1:] + struct.pack("<H", 80 if seed[0] % 2 else 11)
@@ -80,8 +85,7 @@ CHANGES.update({kind.name: requests(kind.read + ";" + kind.write, "k") for kind 
 def test_damage_is_refused_or_sound(start, time_limit):
     server = start()
     rng = random.Random(int(os.environ.get("KEEL_DAMAGE_SEED", keel.SEED)))
-    folder = os.path.join(keel.ROOT, "tests", "fuzz", "corpus", "restore_fuzz")
-    seeds = [open(f, "rb").read() for f in sorted(glob.glob(os.path.join(folder, "*")))]
+    seeds = corpus()
     assert len(seeds) > 20
     end, tried, taken, slowest = time.monotonic() + SECONDS, 0, 0, (0, b"")
     with server.client() as c:
@@ -106,3 +110,26 @@ def test_damage_is_refused_or_sound(start, time_limit):
     time_limit(slowest[0], 1, "RESTORE of %.60r" % slowest[1])
     assert 0 < taken < tried, (tried, taken)
     print("%d payloads, %d taken" % (tried, taken))
+
+
+def with_special_numbers(seed):
+    """Replaces each possible floating-point field of a module value."""
+    module_type, formats_by_opcode = 7, {3: "<f", 4: "<d"}
+    for start, opcode in enumerate(seed, 1):
+        if seed[1] == module_type and opcode in formats_by_opcode:
+            for text in ("0", "-0", "nan", "-nan", "inf", "-inf"):
+                number = struct.pack(formats_by_opcode[opcode], float(text))
+                yield seed[:start] + number + seed[start + len(number):]
+
+
+@keel_only
+def test_special_numbers_are_refused_or_survive_saving(start):
+    accepted = 0
+    with start({"rdb-compatible-with": "redis-8.8"}).client() as c:
+        for value in (value for seed in corpus() for value in with_special_numbers(seed)):
+            if c("RESTORE", "k", 0, payload(value), "REPLACE") == "OK":
+                accepted += 1
+                digest = c("DEBUG", "DIGEST-VALUE", "k")
+                assert c("RESTORE", "k", 0, c("DUMP", "k"), "REPLACE") == "OK", value
+                assert c("DEBUG", "DIGEST-VALUE", "k") == digest, value
+    assert accepted > 100

@@ -101,6 +101,7 @@ Status load_header(ModuleLoader& in, Layout layout, Series& series) {
     }
     if (layout.version >= kVersionWithIgnore) {
         KEEL_TRY(load_fields(in, options.ignore_time_ms, options.ignore_value));
+        if (options.ignore_value == 0) options.ignore_value = 0;  // -0 would not be saved again
     }
     if (options.retention_ms < 0 || options.duplicate_policy > DuplicatePolicy::sum) return kCorruptSeries;
     // Old releases of Redis accepted any chunk size.
