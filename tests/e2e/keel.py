@@ -214,6 +214,8 @@ class Server:
         self.expect_report = False
         self.expect_exit = not ready
         directives = dict(self.BASE, port=self.port, dir=self.dir) if base else {}
+        if IS_PEER and base:  # Redis 7.0 sometimes gets SIGSEGV in the memory test that ends its crash report
+            directives["crash-memcheck-enabled"] = "no"
         if os.environ.get("KEEL_TEST_THREADS") and base and self.binary == BINARY:
             directives.update({"io-threads": os.environ["KEEL_TEST_THREADS"], "io-threads-always-active": "yes"})
         if SNAPSHOT_METHOD and base and self.binary == BINARY:

@@ -15,12 +15,6 @@ pytestmark = pytest.mark.skipif(SANITIZED, reason="a sanitizer reports faults it
 SECTIONS = ["STACK TRACE"] + ([] if IS_PEER else ["STACK TRACE DONE"]) + ["REGISTERS", "INFO OUTPUT", "CLIENT LIST OUTPUT"]
 
 
-@pytest.fixture
-def start(start):
-    """Redis 7.0 sometimes gets SIGSEGV in the memory test that ends its report."""
-    return (lambda config=None: start({"crash-memcheck-enabled": "no", **(config or {})})) if IS_PEER else start
-
-
 def crash(server, *words):
     """Sends a command that the server does not survive."""
     server.expect_report = server.expect_exit = True
