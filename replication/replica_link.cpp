@@ -274,6 +274,8 @@ void ReplicaLink::on_line(Bytes line) {
     expected_.pop_front();
     if (reply == Reply::ping) return on_ping(line);
     if (reply == Reply::auth && line[0] == '-') return fail(fmt::format("Unable to AUTH to MASTER: {}", line));
+    // From version 0.1.0 while its audit log fails. The missing reply may have reported a restart without data.
+    if (reply == Reply::configure && line.starts_with("-MISCONF")) return on_refused(line);
     if (reply == Reply::configure && line[0] == '-')
         log_verbose("(Non critical) Master does not understand a REPLCONF option: {}", line);
     if (denial_.empty() && line.starts_with("-NOPERM") && line.find("keel-voter") != Bytes::npos) {

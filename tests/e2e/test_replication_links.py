@@ -20,8 +20,9 @@ ID = "a" * 40
 class FakePrimary:
     """Answers the handshake of each connection, then sends `answer(number of the connection)` behind PSYNC and closes."""
 
-    def __init__(self, answer, first=None):
+    def __init__(self, answer, first=None, replconf_reply=b"+OK\r\n"):
         self.answer = answer
+        self.replconf_reply = replconf_reply
         self.first = first  # said instead of +PONG
         self.asked = []  # PSYNC, of each connection
         self.socket = socket.create_server(("127.0.0.1", 0))
@@ -57,7 +58,7 @@ class FakePrimary:
                 connection.sendall(b"+PONG\r\n")
             if b"version" in received and pongs == 1 and received.endswith(b"\r\n"):
                 pongs = 2
-                connection.sendall(b"+OK\r\n" * received.count(b"REPLCONF"))
+                connection.sendall(self.replconf_reply * received.count(b"REPLCONF"))
             if b"PSYNC" in received and received.count(b"\r\n") > received[:received.index(b"PSYNC")].count(b"\r\n") + 4:
                 words = received[received.index(b"PSYNC"):].split(b"\r\n")
                 self.asked.append((words[2].decode(), int(words[4])))
@@ -109,6 +110,18 @@ def full(snapshot, behind=b"", size=None):
     head = b"+FULLRESYNC %s 0\r\n$KEEL:1\r\n" % ID.encode()
     end = frame(b"e", struct.pack("<Q", len(snapshot) if size is None else size))
     return head + frame(b"s", snapshot) + end + behind
+
+
+def test_a_handshake_that_is_refused_temporarily_is_repeated(start, fake):
+    """Version 0.1.0 refuses REPLCONF while its audit log fails, and so cannot report that it has restarted empty."""
+    snapshot = snapshot_of(start)
+    source = fake(lambda _: full(snapshot), replconf_reply=b"-MISCONF the audit log can't be written\r\n")
+    server = follower(start, source.port)
+    wait_for(lambda: source.asked or "MISCONF" in replication(server).get("master_link_error", ""))
+    assert source.asked == []
+    source.replconf_reply = b"-ERR Unrecognized REPLCONF option\r\n"
+    with server.client() as c:
+        wait_for(lambda: c("GET", "sent") == b"1")
 
 
 # A snapshot with a value of an unknown type behind a good one, and one with more databases than there are. No checksum.
