@@ -91,10 +91,10 @@ void AuditLog::update_refusal() {
     is_refusing_ = file_.last_write_failed() || file_.queued_bytes() > AuditFile::kMaxQueueBytes / 2;
 }
 
-bool AuditLog::refuses_writes() const {
+bool AuditLog::refuses_until_repair(Bytes command) const {
     if (!is_refusing_ || !file_.last_write_failed()) return false;
-    const Command* const set = users_.commands().find("set");
-    return set != nullptr && selected_.test(set->id());
+    const Command* const found = users_.commands().find(command);
+    return found != nullptr && selected_.test(found->id());
 }
 
 void AuditLog::flush() {
@@ -226,10 +226,12 @@ bool AuditLog::selects(const Session& client, const Call& call) const {
     return client.is_obeyed ? starts_slot_import(client, call) : !is_routine_traffic(call);
 }
 
-// Clients can still log in and see the failure in INFO.
+// Clients can still log in and see the failure in INFO. REPLCONF returns no data, and identifies a voter before its
+// PSYNC.
 bool AuditLog::needs_working_log(const Session& client, const Call& call) const {
     const Bytes name = call.command->name();
-    return selects(client, call) && !call.command->is(Flag::no_auth) && name != "info" && name != "discard";
+    if (name == "info" || name == "discard" || name == "replconf") return false;
+    return selects(client, call) && !call.command->is(Flag::no_auth);
 }
 
 // ---- Lines

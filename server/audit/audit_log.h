@@ -89,8 +89,9 @@ class AuditLog {
     // ---- audit-on-error refuse
 
     [[nodiscard]] bool is_refusing() const { return is_refusing_; }
-    // The file cannot be written, and writes are among the audited commands.
-    [[nodiscard]] bool refuses_writes() const;
+    // The file cannot be written, and this command is audited. A queue that is only long does not count.
+    [[nodiscard]] bool refuses_until_repair(Bytes command) const;
+    [[nodiscard]] bool refuses_writes() const { return refuses_until_repair("set"); }
     [[nodiscard]] bool refuses(const Session& client, const Call& call) const {
         return is_refusing_ && needs_working_log(client, call);
     }

@@ -570,6 +570,9 @@ struct FailedAuditLog {
     static bool is_active(const auto& server, const Session& /*session*/) { return server.audit.is_refusing(); }
     template <Origin>
     static Verdict check(auto& server, Session& session, Request& request) {
+        // A voter may have the only copy of an acknowledged write, without which the others cannot elect a primary.
+        if (request.call().command->name() == "psync" && is_listed_voter(server.replicator, session))
+            return Verdict::pass;
         const auto is_refused = [&](const Footprint::Step& step) { return server.audit.refuses(session, *step.call); };
         const bool refuses =
             server.audit.refuses(session, request.call()) || std::ranges::any_of(request.footprint.steps(), is_refused);

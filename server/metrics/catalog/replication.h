@@ -108,7 +108,8 @@ inline constexpr Metric kOnAReplica[] = {
     describe("Valkey's name for the same buffer. Only during a full resync"),
     info_only("replicas_repl_buffer_size"),
     describe("The corresponding settings. `slave_priority` is 0 if the primary has voters and this replica is not"
-             " one of them, and while the primary of a site processes a large record"),
+             " one of them, while the primary of a site processes a large record, and while a failed audit"
+             " log refuses SLAVEOF"),
     gauge("slave_priority", "redis_slave_priority"),
     gauge("slave_read_only", "keel_slave_read_only"),
     gauge("replica_announced", "keel_replica_announced"),

@@ -98,6 +98,8 @@ Status check_reservation(FakeServer& /*server*/, Session& /*session*/, const Cal
 
 Status check_older_voters(const FakeParts& /*replicator*/, Footprint& /*footprint*/) { return {}; }
 
+bool is_listed_voter(const FakeParts& /*replicator*/, const Session& /*session*/) { return false; }
+
 Error redirect_to_primary(FakeServer& /*server*/, Session& /*session*/, const Call& /*call*/,
                           const ErrorText& otherwise) {
     return otherwise;
