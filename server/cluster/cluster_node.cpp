@@ -149,6 +149,7 @@ void ClusterNode::work() {
     }
     orders_.settle();
     transfers_.work();
+    router_.track_role();
     deps_.waiters.check(WaitReason::state_file);
     if (!std::exchange(has_changed_, false)) [[likely]]
         return;

@@ -15,10 +15,12 @@
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/dependencies.h"
+#include "server/core/waiters.h"
 #include "server/observers/blocking.h"
 #include "server/observers/pubsub.h"
 #include "server/replication/replicator.h"
 #include "server/script/scripting.h"
+#include "server/session/pause.h"
 #include "server/session/transaction.h"
 
 namespace keel {
@@ -26,6 +28,7 @@ namespace keel {
 namespace {
 
 constexpr ErrorText kFenced{"CLUSTERDOWN The outcome of this slot's migration is not known yet"};
+constexpr ErrorText kNoSuccessor{"CLUSTERDOWN This primary has stepped down, and its successor is not known yet"};
 constexpr ErrorText kScriptDown{"ERR Script attempted to execute a command while the cluster is down"};
 constexpr ErrorText kScriptDownReadOnly{
     "ERR Script attempted to execute a write command while the cluster is down and readonly"};
@@ -226,6 +229,35 @@ Status SlotRouter::check_script(Session& client, Footprint& footprint, int& slot
     if (slot != -1 && slot != keys.slot) return kScriptCrossSlot;
     slot = keys.slot;
     return {};
+}
+
+bool SlotRouter::has_stepped_down() const {
+    return !rules_.nodes().self().is_replica && deps_.replicator.follows() && !deps_.replicator.asks_again();
+}
+
+Status SlotRouter::check_role(const Session& session, Flag flags) {
+    if (!has_stepped_down()) return {};
+    if (!stepped_down_us_) stepped_down_us_ = deps_.clock.steady_us();
+    if (is_successor_overdue_) return has(flags, Flag::write) ? Status{kNoSuccessor} : Status{};
+    const bool needs_primary =
+        has(flags, Flag::write | Flag::may_replicate) || (has(flags, Flag::readonly) && !session.is_eventual);
+    return needs_primary ? Status{kHandover} : Status{};
+}
+
+void SlotRouter::track_role() {
+    constexpr std::int64_t kMaxWaitUs = 1'000'000;
+    if (!has_stepped_down()) [[likely]] {
+        if (!std::exchange(stepped_down_us_, std::nullopt)) return;
+        is_successor_overdue_ = false;
+    } else {
+        const std::int64_t now_us = deps_.clock.steady_us();
+        if (!stepped_down_us_) stepped_down_us_ = now_us;
+        // The pause of CLUSTER FAILOVER has its own timeout.
+        const bool may_wait =
+            now_us - *stepped_down_us_ < kMaxWaitUs || deps_.pause.is_held_for(Pause::Reason::failover);
+        if (may_wait || std::exchange(is_successor_overdue_, true)) return;
+    }
+    deps_.waiters.readmit_all(WaitReason::slot_handover);
 }
 
 void SlotRouter::on_change() {

@@ -52,6 +52,12 @@ class SlotRouter {
     // A command of a script that `client` runs. `slot`: what the script touched before, -1: nothing yet.
     [[nodiscard]] Status check_script(Session& client, Footprint& footprint, int& slot);
 
+    // A primary steps down for a voter's election before the bus names its successor. Cluster clients do not retry
+    // READONLY, so requests that need a primary get kHandover until they can be redirected, or else CLUSTERDOWN.
+    [[nodiscard]] Status check_role(const Session& session, Flag flags);
+    // At the end of each event-loop iteration: readmits those requests.
+    void track_role();
+
     // Owners have changed: clients that wait for keys of other nodes are sent there, and so are subscribers.
     void on_change();
 
@@ -79,12 +85,15 @@ class SlotRouter {
     [[nodiscard]] bool is_paused(const Call& call, const Keys& keys) const;
     [[nodiscard]] Status check_import(Session& session, Footprint& footprint);
     [[nodiscard]] Status route(Session& session, const Footprint& footprint, const Keys& keys, bool is_asking);
+    [[nodiscard]] bool has_stepped_down() const;
     [[nodiscard]] Keys locate(Footprint& footprint) const;
     void count_present(Footprint& footprint, Keys& keys) const;
     [[nodiscard]] Error moved(const char* word, unsigned slot, const cluster::Node& to, const Session& session) const;
 
     const ClusterDependencies& deps_;
     cluster::ThisNode& rules_;
+    std::optional<std::int64_t> stepped_down_us_;  // set whenever check_role() has made a request wait
+    bool is_successor_overdue_ = false;
 };
 
 }  // namespace keel

@@ -52,7 +52,7 @@ enum class WaitReason : std::uint8_t {
     precomputation,    // a request that has not started, for the slices that compute its result
     session_read,      // a request that has not started, for AFTER or MAXAGE
     slot_order,        // CLUSTER SETSLOT and CLUSTER SYNCSLOTS, for the replicas
-    slot_handover,     // a request that has not started, for the end of an atomic migration of its slot
+    slot_handover,     // a request that has not started, for its slot's handover in a migration or failover
     state_file,        // a command that has taken effect, for nodes.conf or sentinel.conf
     sites,             // SITE WAIT
     site_request,      // a SITE command, for a scan or another site

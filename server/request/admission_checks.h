@@ -242,6 +242,13 @@ struct NamespaceLevel {
     }
 };
 
+template <Origin kOrigin>
+Verdict verdict_of_routing(auto& server, Session& session, Request& request, Status routed) {
+    if (routed || !routed.error().is(SlotRouter::kHandover)) return request.verdict_of(std::move(routed));
+    if (kOrigin == Origin::client) server.waiters.defer(session, WaitReason::slot_handover);
+    return Verdict::wait;
+}
+
 struct ClusterSlot {
     static constexpr Origin kOrigins = Origin::client | Origin::resumed;
     static bool is_active(const auto& server, const Session& /*session*/) { return server.cluster != nullptr; }
@@ -253,9 +260,7 @@ struct ClusterSlot {
         auto& router = server.cluster->router();
         Status routed = kOrigin == Origin::client ? router.check(session, request.footprint)
                                                   : router.check_again(session, request.footprint);
-        if (routed || !routed.error().is(SlotRouter::kHandover)) return request.verdict_of(std::move(routed));
-        if (kOrigin == Origin::client) server.waiters.defer(session, WaitReason::slot_handover);
-        return Verdict::wait;
+        return verdict_of_routing<kOrigin>(server, session, request, std::move(routed));
     }
 };
 
@@ -492,6 +497,10 @@ struct ReplicationRole {
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
         const Flag flags = request.footprint.flags();
+        if (kOrigin == Origin::client && server.cluster != nullptr) {
+            if (Status routed = server.cluster->router().check_role(session, flags); !routed)
+                return verdict_of_routing<kOrigin>(server, session, request, std::move(routed));
+        }
         const bool needs_primary = has(flags, Flag::write) || (has(flags, Flag::readonly) && !session.reads_replica);
         if (kOrigin != Origin::script && session.understands_redirect && needs_primary) {
             if (auto redirect = server.replicator.redirect_for(session)) {

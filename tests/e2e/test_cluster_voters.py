@@ -2,9 +2,12 @@
 """The primary of a shard in the cluster and the primary of its voters are the same node."""
 import signal
 
-from clusters import Router, agreed, cluster, fill, missing, start_again, stop
+import pytest
+
+from clusters import Router, agreed, cluster, fill, missing, order, start_again, stop
 from group import replication
 from keel import keel_only, plain_only, wait_for
+from levels import faulty_fsync
 
 pytestmark = [keel_only, plain_only]
 VOTERS = {"consistency-voters": 3, "appendonly": "yes"}
@@ -44,3 +47,24 @@ def test_a_primary_with_priority_0_becomes_the_primary_of_its_voters_after_a_res
     stop(primary, signal.SIGTERM)
     start_again(primary)
     assert_serves(nodes, data)
+
+
+@pytest.mark.parametrize("options, codes", [([], {"MOVED"}), (["FORCE"], {"MOVED", "CLUSTERDOWN"})], ids=["planned", "forced"])
+def test_a_primary_that_has_stepped_down_sends_only_errors_that_cluster_clients_retry(start, options, codes):
+    nodes = cluster(start, 3, 6, config=VOTERS)
+    ready(nodes)
+    primary = nodes[0]
+    successor = next(node for node in nodes if replication(node).get("master_port") == str(primary.port))
+    requests = [["SET", "b", 1], ["CONSISTENCY", "STRONG", "SET", "b", 1]]
+    if not options:
+        requests += [["EVAL", "return redis.call('set', KEYS[1], 1)", 1, "b"], ["CONSISTENCY", "QUORUM", "GET", "b"]]
+    clients = [primary.client() for _ in requests]
+    with faulty_fsync(successor, "delay_enter=300ms"):
+        order(successor, "FAILOVER", *options)
+        wait_for(lambda: replication(primary)["role"] == "slave")
+        for client, request in zip(clients, requests):
+            client.send(*request)
+        assert {client.read().code for client in clients} <= codes
+    for client in clients:
+        client.close()
+    assert_serves(nodes, {})

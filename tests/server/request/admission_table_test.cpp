@@ -59,6 +59,7 @@ struct FakeParts {
     [[nodiscard]] static bool is_local(auto&&... /*request*/) { return true; }
     static Status check(auto&&... /*request*/) { return {}; }
     static Status check_again(auto&&... /*request*/) { return {}; }
+    static Status check_role(auto&&... /*request*/) { return {}; }
     static Status check_script(auto&&... /*request*/) { return {}; }
     // NamespaceLevels, NamespaceLimits
     [[nodiscard]] bool any() const { return is_on; }
