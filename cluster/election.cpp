@@ -197,7 +197,7 @@ std::int64_t Election::replica_rank() const {
                                     return is_rival(other) && other->offset > 0 && !in_one_shard(*other, self);
                                 });
     // Without data, also wait for replicas whose offsets have not arrived yet.
-    return ahead + (lacks_slots || may_be_drained || data.is_unfit_voter ? std::ssize(replicas) : 0) +
+    return ahead + (lacks_slots || may_be_drained || data.is_unfit ? std::ssize(replicas) : 0) +
            (copy_.exists() && !copy_.is_foreign() ? 0 : 1);
 }
 

@@ -32,7 +32,7 @@ struct DataState {
     std::uint64_t voter_group = 0;   // the digest of its group's id; 0: no list, or it leads an unformed group
     bool is_primary_listed = false;  // the list has the address of this replica's primary
     bool is_nominated = false;       // a majority has no primary, or the primary cannot serve and asks for a successor
-    bool is_unfit_voter = false;     // its promotion would not finish: its disk fails, or its data was modified locally
+    bool is_unfit = false;  // it could not serve as primary: a failed disk or audit log, or a voter with modified data
     bool has_elected_primary = false;  // it replicates from the primary of its voters
 };
 

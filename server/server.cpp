@@ -405,6 +405,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                    .ledger = slot_ledger,
                    .settings_comparison = settings_comparison,
                    .settings_exchange = settings_exchange,
+                   .audit = audit,
                    .cluster = cluster,
                    .stores = backed_slots},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),

@@ -11,6 +11,7 @@
 #include "datatypes/keyspace/key_load.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log.h"
+#include "protocol/base/number.h"
 #include "protocol/resp/errors.h"
 #include "server/acl/access_log.h"
 #include "server/acl/users.h"
@@ -89,6 +90,18 @@ Status AuditLog::open() {
 void AuditLog::update_refusal() {
     if (!settings_.audit_refuses_on_error) return;
     is_refusing_ = file_.last_write_failed() || file_.queued_bytes() > AuditFile::kMaxQueueBytes / 2;
+    if (!is_refusing_) has_refused_demotion_ = false;
+}
+
+void AuditLog::note_refusal_on_primary(const Call& call) {
+    const Bytes name = call.command->name();
+    // NO ONE and Sentinel's test of its permissions have no port.
+    const bool demotes = (name == "replicaof" || name == "slaveof") && parse_integer(call.words[2]).value_or(0) > 0;
+    if (!demotes || std::exchange(has_refused_demotion_, true)) return;
+    log_warning(
+        "REPLICAOF was refused because the audit log '{}' cannot be written. This primary may have been "
+        "replaced, so it refuses writes until the log is repaired",
+        settings_.audit_file);
 }
 
 bool AuditLog::refuses_until_repair(Bytes command) const {
@@ -231,6 +244,7 @@ bool AuditLog::selects(const Session& client, const Call& call) const {
 bool AuditLog::needs_working_log(const Session& client, const Call& call) const {
     const Bytes name = call.command->name();
     if (name == "info" || name == "discard" || name == "replconf") return false;
+    if (has_refused_demotion_ && call.command->is(Flag::write) && !client.is_obeyed) return true;
     return selects(client, call) && !call.command->is(Flag::no_auth);
 }
 

@@ -91,7 +91,9 @@ class AuditLog {
     [[nodiscard]] bool is_refusing() const { return is_refusing_; }
     // The file cannot be written, and this command is audited. A queue that is only long does not count.
     [[nodiscard]] bool refuses_until_repair(Bytes command) const;
-    [[nodiscard]] bool refuses_writes() const { return refuses_until_repair("set"); }
+    [[nodiscard]] bool refuses_writes() const { return has_refused_demotion_ || refuses_until_repair("set"); }
+    // A primary that refuses REPLICAOF has probably been replaced, so it also refuses writes until refusal ends.
+    void note_refusal_on_primary(const Call& call);
     [[nodiscard]] bool refuses(const Session& client, const Call& call) const {
         return is_refusing_ && needs_working_log(client, call);
     }
@@ -123,6 +125,7 @@ class AuditLog {
 
     bool is_on_ = false;
     bool is_refusing_ = false;
+    bool has_refused_demotion_ = false;
     const Acl& settings_;
     const acl::Users& users_;
     const Clock& clock_;

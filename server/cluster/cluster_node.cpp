@@ -17,6 +17,7 @@
 #include "protocol/resp/request_writer.h"
 #include "replication/node.h"
 #include "replication/stream_reader.h"
+#include "server/audit/audit_log.h"
 #include "server/cluster/dependencies.h"
 #include "server/core/waiters.h"
 #include "server/observers/pubsub.h"
@@ -266,7 +267,8 @@ cluster::DataState ClusterNode::data() const {
             .voter_group = has_group ? profile::digest(list.group) : 0,
             .is_primary_listed = std::ranges::any_of(list.all, is_primary),
             .is_nominated = is_listed && voters.election().is_nominated(),
-            .is_unfit_voter = is_listed && voters.own_health() < repl::VoterHealth::priority_zero,
+            .is_unfit = is_listed ? voters.own_health() < repl::VoterHealth::priority_zero
+                                  : deps_.audit.refuses_writes() || deps_.audit.refuses_until_repair("psync"),
             .has_elected_primary = voters.has_list() && link.up() && !voters.election().is_candidate()};
 }
 

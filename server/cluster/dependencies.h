@@ -12,6 +12,7 @@
 namespace keel {
 
 class AppendLog;
+class AuditLog;
 class Blocking;
 class ClusterNode;
 class CommandStream;
@@ -71,6 +72,7 @@ struct ClusterDependencies {
     cluster::MigrationLedger& ledger;
     SettingsComparison& settings_comparison;
     SettingsExchange& settings_exchange;
+    const AuditLog& audit;
     const std::unique_ptr<ClusterNode>& cluster;
     BackedSlots* const& stores;  // null without backing stores
 };

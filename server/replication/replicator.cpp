@@ -226,12 +226,6 @@ void Replicator::look_at_settings() {
 
 const repl::Voter* Replicator::older_voter() const { return parts_->voters.older().find(); }
 
-bool is_listed_voter(Replicator& replicator, const Session& session) {
-    const repl::Replica* const replica = replicator.node().replicas().find(session.id);
-    const repl::VoterGroup& group = replicator.node().voters();
-    return replica != nullptr && group.has_list() && group.record().voters.find(replica->voter) != nullptr;
-}
-
 namespace {
 
 constexpr ErrorText kUnelectedVoter{

@@ -176,7 +176,4 @@ class Replicator final : public ReplicationHooks {
     bool asks_again_ = false;
 };
 
-// The session's handshake has named a member of this server's voter list.
-[[nodiscard]] bool is_listed_voter(Replicator& replicator, const Session& session);
-
 }  // namespace keel

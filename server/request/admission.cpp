@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/request/admission.h"
 
+#include "replication/node.h"
 #include "server/acl/access.h"
 #include "server/acl/replication_access.h"
 #include "server/cluster/cluster_node.h"
@@ -85,6 +86,13 @@ bool Admission::depends_on_request(const Session& session) const {
 
 bool Admission::admits_request(const Session& session, const Call& call) const {
     return Checks::admits_simple_call(server_, session, call);
+}
+
+bool is_listed_voter(Server& server, const Session& session) {
+    const repl::Replica* const replica = server.replicator.node().replicas().find(session.id);
+    const repl::VoterGroup& group = server.replicator.node().voters();
+    return replica != nullptr && group.has_list() && group.record().voters.find(replica->voter) != nullptr &&
+           acl::granted_replication_access(server.access, *session.rights) == acl::ReplicationAccess::voter;
 }
 
 Status check_reservation(Server& server, Session& session, const Call& call) {

@@ -47,5 +47,7 @@ class Admission {
 
 // A connection above `maxclients` may send only what a voter sends.
 [[nodiscard]] Status check_reservation(Server& server, Session& session, const Call& call);
+// The session's handshake has named a member of this server's voter list, and its current user may act as a voter.
+[[nodiscard]] bool is_listed_voter(Server& server, const Session& session);
 
 }  // namespace keel

@@ -577,15 +577,20 @@ struct ClientPause {
 struct FailedAuditLog {
     static constexpr Origin kOrigins = kConnection | Origin::script | Origin::resumed;
     static bool is_active(const auto& server, const Session& /*session*/) { return server.audit.is_refusing(); }
-    template <Origin>
+    template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
+        const Bytes name = request.command().name();
         // A voter may have the only copy of an acknowledged write, without which the others cannot elect a primary.
-        if (request.call().command->name() == "psync" && is_listed_voter(server.replicator, session))
-            return Verdict::pass;
+        if (name == "psync" && is_listed_voter(server, session)) return Verdict::pass;
+        // As in FailedPersistence, so that Sentinel replaces this server.
+        if (kOrigin == Origin::client && name == "ping" && server.audit.refuses_writes())
+            return request.refuse(kMisconfAudit);
         const auto is_refused = [&](const Footprint::Step& step) { return server.audit.refuses(session, *step.call); };
         const bool refuses =
             server.audit.refuses(session, request.call()) || std::ranges::any_of(request.footprint.steps(), is_refused);
-        return refuses ? request.refuse(kMisconfAudit) : Verdict::pass;
+        if (!refuses) return Verdict::pass;
+        if (!server.role.is_replica && server.cluster == nullptr) server.audit.note_refusal_on_primary(request.call());
+        return request.refuse(kMisconfAudit);
     }
 };
 

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Replication and failovers with `audit-on-error refuse`, while one server cannot write its audit log."""
 import os
+import re
 import resource
 import signal
 
 import pytest
 
+from clusters import agreed, cluster, id_of
 from group import linked, replica_of, replication
 from keel import keel_only, plain_only, stopped, wait_for
 from levels import call
@@ -85,3 +87,52 @@ def test_sentinel_promotes_a_replica_that_accepts_its_commands(start):
     assert replaced([failing, healthy], [sentinel], primary) is healthy
     repair_audit_log(failing)
     wait_for(lambda: replication(failing)["slave_priority"] == "1")
+
+
+def test_a_voters_connection_loses_its_exemption_with_its_user(start):
+    primary, *_ = group(start, first=REFUSING | {"user": "reader on nopass +psync +replconf +info +time"})
+    member = wait_for(lambda: re.search("voter:[0-9a-f]{40}", primary.text(FILE)))[0]
+    break_audit_log(primary)
+    with primary.client() as c:
+        assert c.pipeline([["REPLCONF", "capa", member], ["AUTH", "reader", "any"], ["PSYNC", "?", -1]]) == ["OK", "OK", MISCONF]
+    repair_audit_log(primary)
+
+
+def test_sentinel_replaces_a_primary_that_refuses_writes(start):
+    primary = start(REFUSING | {"audit-commands": '"+@write +keys"'})
+    replica = replica_of(start, primary)
+    linked(replica)
+    sentinel = start_sentinel(start, "keel", address_of(primary), quorum=1)
+    acquainted([sentinel], replicas=1)
+    break_audit_log(primary)
+    assert replaced([replica], [sentinel], primary) is replica
+    repair_audit_log(primary)
+
+
+def test_a_replaced_primary_that_cannot_be_demoted_refuses_writes(start):
+    primary = start(REFUSING)
+    replica = replica_of(start, primary)
+    linked(replica)
+    break_audit_log(primary)
+    sentinel = start_sentinel(start, "keel", address_of(primary), quorum=1)
+    acquainted([sentinel], replicas=1)
+    assert call(primary, "REPLICAOF", "NO", "ONE") == MISCONF and call(primary, "SET", "k", 1) == "OK"
+    with stopped(primary):
+        replaced([replica], [sentinel], primary)
+    wait_for(lambda: call(primary, "SET", "k", 2) == MISCONF, 30)
+    assert call(primary, "EVAL", "return redis.call('set', 'k', 3)", 0).code == "MISCONF"
+    stop(sentinel)
+    repair_audit_log(primary)
+    assert call(primary, "SET", "k", 4) == "OK"
+
+
+def test_a_cluster_elects_the_replica_whose_log_works(start):
+    nodes = cluster(start, 3, 6, config=REFUSING)
+    primary = nodes[0]
+    failing, healthy = sorted((node for node in nodes if replication(node).get("master_port") == str(primary.port)), key=id_of)
+    linked(failing, healthy)
+    agreed(nodes)
+    break_audit_log(failing)
+    stop(primary)
+    assert wait_for(lambda: [node for node in (failing, healthy) if replication(node)["role"] == "master"], 60) == [healthy]
+    repair_audit_log(failing)

@@ -198,7 +198,7 @@ cluster::DataState ClusterMember::data() const {
             .is_voter = world_.plan().has_voters,
             .voter_majority = world_.plan().voter_majority(),
             .is_nominated = world_.now_us() < nominated_until_us_ && !world_.plan().lacks(Rule::nomination),
-            .is_unfit_voter = world_.plan().has_voters && has_disk_fault()};
+            .is_unfit = world_.plan().has_voters && has_disk_fault()};
 }
 
 void ClusterMember::replicate_from(const cluster::Node& primary) {

@@ -29,6 +29,7 @@ struct FakeParts {
     [[nodiscard]] bool refuses(const Session& /*session*/, const Call& call) const {
         return is_on && call.command->is(Flag::write);
     }
+    static void note_refusal_on_primary(const Call& /*call*/) {}
     [[nodiscard]] bool has_locks() const { return is_on; }
     [[nodiscard]] static bool awaits_lost_majority(Footprint& /*footprint*/) { return false; }
     [[nodiscard]] static bool must_wait(Footprint& footprint) { return !footprint.written_keys().empty(); }
@@ -99,7 +100,7 @@ Status check_reservation(FakeServer& /*server*/, Session& /*session*/, const Cal
 
 Status check_older_voters(const FakeParts& /*replicator*/, Footprint& /*footprint*/) { return {}; }
 
-bool is_listed_voter(const FakeParts& /*replicator*/, const Session& /*session*/) { return false; }
+bool is_listed_voter(FakeServer& /*server*/, const Session& /*session*/) { return false; }
 
 Error redirect_to_primary(FakeServer& /*server*/, Session& /*session*/, const Call& /*call*/,
                           const ErrorText& otherwise) {
