@@ -516,6 +516,10 @@ struct ReplicationRole {
                 return request.verdict_of(std::move(supported));
         }
         if (!has(flags, Flag::write) || must_finish_script<kOrigin>(request)) return Verdict::pass;
+        if (kOrigin == Origin::script && server.cluster != nullptr) {
+            if (Status routed = server.cluster->router().check_role(session, flags); !routed)
+                return request.verdict_of(std::move(routed));
+        }
         // A restarted primary that has yet to learn its role says LOADING, so that the client retries here.
         if (server.replicator.refusal_of_reads() == &errors::kLoading) return request.refuse(errors::kLoading);
         return request.verdict_of(check_write(server));

@@ -41,6 +41,7 @@ Error redirect_to_primary(Server& server, Session& session, const Call& call, co
     footprint.describe(call, session.db_index, session.transaction.get());
     Status routed = server.cluster->router().check_again(session, footprint);
     session.reads_replica = reads_replica;
+    if (routed) routed = server.cluster->router().check_role(session, Flag::write);  // a read needs the primary too
     return routed ? Error{otherwise} : std::move(routed).error();
 }
 

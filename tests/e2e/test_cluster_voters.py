@@ -49,22 +49,24 @@ def test_a_primary_with_priority_0_becomes_the_primary_of_its_voters_after_a_res
     assert_serves(nodes, data)
 
 
-@pytest.mark.parametrize("options, codes", [([], {"MOVED"}), (["FORCE"], {"MOVED", "CLUSTERDOWN"})], ids=["planned", "forced"])
-def test_a_primary_that_has_stepped_down_sends_only_errors_that_cluster_clients_retry(start, options, codes):
+@pytest.mark.parametrize("successor_dies", [False, True])
+def test_a_primary_that_has_stepped_down_sends_only_errors_that_cluster_clients_retry(start, successor_dies):
     nodes = cluster(start, 3, 6, config=VOTERS)
     ready(nodes)
     primary = nodes[0]
     successor = next(node for node in nodes if replication(node).get("master_port") == str(primary.port))
-    requests = [["SET", "b", 1], ["CONSISTENCY", "STRONG", "SET", "b", 1]]
-    if not options:
-        requests += [["EVAL", "return redis.call('set', KEYS[1], 1)", 1, "b"], ["CONSISTENCY", "QUORUM", "GET", "b"]]
+    requests = [["SET", "b", 1], ["CONSISTENCY", "STRONG", "SET", "b", 1], ["CONSISTENCY", "QUORUM", "GET", "b"],
+                ["EVAL", "return redis.call('set', KEYS[1], 1)", 1, "b"]]
     clients = [primary.client() for _ in requests]
     with faulty_fsync(successor, "delay_enter=300ms"):
-        order(successor, "FAILOVER", *options)
+        order(successor, "FAILOVER", *["FORCE"] * successor_dies)
         wait_for(lambda: replication(primary)["role"] == "slave")
+        if successor_dies:
+            stop(successor)
         for client, request in zip(clients, requests):
             client.send(*request)
-        assert {client.read().code for client in clients} <= codes
+        assert {client.read().code for client in clients} <= ({"MOVED", "CLUSTERDOWN"} if successor_dies else {"MOVED"})
     for client in clients:
         client.close()
-    assert_serves(nodes, {})
+    with Router([node for node in nodes if node.alive()]) as router:
+        assert router("SET", "b", 2) == "OK"
