@@ -95,8 +95,10 @@ void AuditLog::update_refusal() {
 
 void AuditLog::note_refusal_on_primary(const Call& call) {
     const Bytes name = call.command->name();
+    if (name != "replicaof" && name != "slaveof") return;
     // NO ONE and Sentinel's test of its permissions have no port.
-    const bool demotes = (name == "replicaof" || name == "slaveof") && parse_integer(call.words[2]).value_or(0) > 0;
+    const std::int64_t port = parse_integer(call.words[2]).value_or(0);
+    const bool demotes = !call.words[1].empty() && port > 0 && port <= 65535;
     if (!demotes || std::exchange(has_refused_demotion_, true)) return;
     log_warning(
         "REPLICAOF was refused because the audit log '{}' cannot be written. This primary may have been "

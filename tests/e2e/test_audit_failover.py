@@ -116,7 +116,8 @@ def test_a_replaced_primary_that_cannot_be_demoted_refuses_writes(start):
     break_audit_log(primary)
     sentinel = start_sentinel(start, "keel", address_of(primary), quorum=1)
     acquainted([sentinel], replicas=1)
-    assert call(primary, "REPLICAOF", "NO", "ONE") == MISCONF and call(primary, "SET", "k", 1) == "OK"
+    for no_address in (("NO", "ONE"), ("127.0.0.1", 99999), ("", 1)):
+        assert call(primary, "REPLICAOF", *no_address) == MISCONF and call(primary, "SET", "k", 1) == "OK"
     with stopped(primary):
         replaced([replica], [sentinel], primary)
     wait_for(lambda: call(primary, "SET", "k", 2) == MISCONF, 30)
