@@ -378,4 +378,4 @@ def test_a_replica_says_why_it_does_not_take_over(start):
     nodes[0].kill(signal.SIGKILL)
     reason = wait_for(lambda: cluster_info(nodes[3]).get("cluster_no_failover_reason"), 20)
     assert reason == "`cluster-replica-no-failover` is on"
-    assert "cluster_state_reason" in cluster_info(nodes[1])
+    wait_for(lambda: "cluster_state_reason" in cluster_info(nodes[1]))
