@@ -11,6 +11,7 @@ import threading
 import time
 
 from keel import wait_for
+from mock_server import MockServer
 
 INTERNAL, SERVER, CLIENT = 1, 2, 3
 HANG = "hang"  # as a response
@@ -104,7 +105,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(reply)  # last: the test may continue as soon as keel has the response
 
 
-class Receiver(http.server.ThreadingHTTPServer):
+class Receiver(MockServer):
     """The next requests get the raw `responses`. All others are accepted."""
 
     def __init__(self, host="127.0.0.1", port=0, tls=None):
@@ -119,9 +120,6 @@ class Receiver(http.server.ThreadingHTTPServer):
         self.closes_connections = False
         self._spans = {}
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
-
-    def server_bind(self):
-        self.socket.bind(self.server_address)  # the base class would ask the name server for the host's name
 
     def __exit__(self, *_):
         self.shutdown()

@@ -9,7 +9,6 @@ import http.server
 import json
 import os
 import re
-import socketserver
 import subprocess
 import threading
 import time
@@ -19,6 +18,7 @@ from xml.sax.saxutils import escape
 import pytest
 
 import keel
+from mock_server import MockServer
 
 WEED = os.path.join(keel.ROOT, "build", "seaweedfs", "bin", "weed")
 
@@ -74,7 +74,7 @@ class MockS3(Service):
         self.fault = lambda method, target: None
         self.requests = self.connections = 0
         self.lock = threading.Lock()
-        self._server = _Server(("127.0.0.1", keel.free_port()), _Handler)
+        self._server = MockServer(("127.0.0.1", keel.free_port()), _Handler)
         self._server.mock = self
         if tls:
             self._server.socket = tls.wrap_socket(self._server.socket, server_side=True)
@@ -154,11 +154,6 @@ class MockS3(Service):
         if page != keys:
             xml += "<NextContinuationToken>+/=%s</NextContinuationToken>" % base64.b64encode(max(page, default="").encode()).decode()
         return 200, ('<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">%s</ListBucketResult>' % xml).encode()
-
-
-class _Server(socketserver.ThreadingTCPServer):
-    allow_reuse_address = daemon_threads = True
-    request_queue_size = 64
 
 
 class _Handler(http.server.BaseHTTPRequestHandler):

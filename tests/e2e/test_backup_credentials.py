@@ -15,6 +15,7 @@ import pytest
 import backups
 import keel
 from backups import write
+from mock_server import MockServer
 from s3_servers import MockS3
 
 ROLE = "arn:aws:iam::123456789012:role/backup"
@@ -32,9 +33,7 @@ class Cloud(MockS3):
         self.token = "first.token+/="  # of the web identity, or for the container endpoint
         self.failures = []  # the next replies of the issuers
         self.issued, self.used, self.issuer_requests = {}, set(), 0
-        self._issuer = http.server.ThreadingHTTPServer(("127.0.0.1", keel.free_port()), _IssuerHandler, bind_and_activate=False)
-        self._issuer.socket.bind(self._issuer.server_address)  # server_bind() would look up a name
-        self._issuer.server_activate()
+        self._issuer = MockServer(("127.0.0.1", keel.free_port()), _IssuerHandler)
         self._issuer.cloud = self
         self.issuer = "http://127.0.0.1:%d" % self._issuer.server_address[1]
         threading.Thread(target=self._issuer.serve_forever, args=(0.02,), daemon=True).start()
