@@ -160,6 +160,7 @@ def test_the_spooled_snapshot_of_a_slow_replica(start, key_file):
             replica.sendall(b"SYNC\r\n")
             while replica.recv(1) == b"\n":  # until the snapshot is complete
                 pass
+            wait_for(lambda: len(unlinked_files(server.pid)) == 1, what="the snapshot thread to close its descriptor")
             yield replica
         wait_for(lambda: not unlinked_files(server.pid))
 
