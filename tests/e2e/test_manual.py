@@ -55,6 +55,17 @@ def test_guide_examples(shell, page):
         shell.follow(step)
 
 
+def test_sqlite_examples_wait_for_the_locks_of_the_connector():
+    """It reads the catalog periodically, so a command without a busy timeout fails at random."""
+    concurrent = []
+    for page in GUIDES:
+        commands = "\n".join(step.command for step in manual.parse_steps(page.read_text()))
+        for after_start in re.split(r"^keel-store .*&$", commands, flags=re.M)[1:]:
+            concurrent += re.findall(r"^sqlite3 .*", after_start, re.M)
+    assert concurrent
+    assert [command for command in concurrent if ".timeout" not in command] == []
+
+
 def test_readme_examples(shell):
     pytest.importorskip("redis")
     text = README.read_text()
