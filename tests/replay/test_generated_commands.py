@@ -32,6 +32,8 @@ FILE_FORMATS = {"redis-7.0": "redis-7.0", "redis-8.0": "redis-7.4", "valkey-9.1"
 APPROXIMATED = {"XNACK": ["unnamed consumer", "released and deleted"], "ACKED": ["max-deleted-entry-id"],
                 "IDMP": ["IDMP records"], "IDMPAUTO": ["IDMP records"], "XIDMPRECORD": ["IDMP records"],
                 "XCFGSET": ["idmp-duration", "idmp-maxsize"]}
+# These peers lose a hash field if they replay the removal of its TTL after that TTL has ended (docs/reference/compatibility.md).
+LOSE_PERSISTED_FIELDS = ("redis-8.0", "redis-8.8")
 
 
 class Run:
@@ -70,12 +72,17 @@ class Run:
         copy = shutil.copytree(directory, "%s-%d" % (directory, len(self.servers)))
         return self.start(name, {"dir": copy, "appendonly": "yes" if os.path.isdir(os.path.join(copy, aof.FOLDER)) else "no"})
 
-    def check(self, target, start_control):
-        """`start_control(name)` starts a server that gets the data in the same way as `target`."""
+    def check(self, target, start_control, replayed=False):
+        """`start_control(name)` starts a server that gets the data in the same way as `target`.
+
+        `replayed`: the target has executed the workload's commands, and not loaded a snapshot of their result.
+        """
         actual = dataset.of(target)
         found = dataset.differences(self.expected, actual)
         if self.target_name in FILE_FORMATS:
             found = {where: values for where, values in found.items() if not self.is_approximated(*where[1:])}
+        if replayed and self.target_name in LOSE_PERSISTED_FIELDS:
+            found = {where: values for where, values in found.items() if not self.removed_short_field_ttl(where[1])}
         found = {where: values for where, values in found.items() if not (where[2].startswith("delivery") and self.read_history(where[1]))}
         if found and self.source_name != "keel":
             from_control = dataset.differences(dataset.of(start_control(self.source_name)), actual)
@@ -96,8 +103,20 @@ class Run:
                     return True
         return False
 
-    def check_files(self, directory):
-        self.check(self.load(self.target_name, directory), lambda name: self.load(name, directory))
+    def removed_short_field_ttl(self, key):
+        """A command gave fields of this hash a TTL of 1 ms, and a later one removed TTLs."""
+        name, short = key.decode(), False
+        for command in self.workload.commands_for(key):
+            if name not in command or "FIELDS" not in command:
+                continue
+            if short and ("HPERSIST" in command or "PERSIST" in command):
+                return True
+            before_ttl = name if "HPEXPIRE" in command else "PX"
+            short = short or (before_ttl, 1) in zip(command, command[1:])
+        return False
+
+    def check_files(self, directory, replayed=False):
+        self.check(self.load(self.target_name, directory), lambda name: self.load(name, directory), replayed)
 
     def describe(self, found):
         """One example for each property and last command, shortest case first."""
@@ -137,6 +156,21 @@ def run(request, tmp_path_factory):
     return run
 
 
+@pytest.mark.parametrize("name", ["keel", *(name for name in peers.NAMES if name != "redis-7.0")])
+def test_which_servers_lose_a_persisted_field_from_their_own_aof(name, request, tmp_path):
+    run = Run(name, name, None)
+    request.addfinalizer(lambda: stop(run.servers))
+    source = run.start(name, {"appendonly": "yes"})
+    with source.client() as c:
+        script = "redis.call('HPEXPIRE', 'h', 1000, 'FIELDS', 1, 'b'); return redis.call('HPERSIST', 'h', 'FIELDS', 1, 'b')"
+        assert c("HSET", "h", "a", 1, "b", 2) == 2 and c("EVAL", script, 0) == [1]
+        assert c("SET", "clock", 1, "PX", 1001) == "OK"
+        keel.wait_for(lambda: c("EXISTS", "clock") == 0)
+        assert c("HGET", "h", "b") == b"2"
+    with run.load(name, copy_aof(source, tmp_path)).client() as c:
+        assert c("HGET", "h", "b") == (None if name in LOSE_PERSISTED_FIELDS else b"2")
+
+
 def test_every_write_command_and_option_was_accepted(run):
     assert run.workload.never_accepted() == []
 
@@ -148,7 +182,7 @@ def test_replication_stream(run, tmp_path):
     keel.wait_for(lambda: group.position(run.replica) == group.position(run.source) or failed_commands(run.replica), 30, 0.05)
     assert failed_commands(run.replica) == []
     assert run.replica.log().count("sync: Finished with success") == 1, "unplanned full resynchronization"
-    run.check(run.replica, start_control)
+    run.check(run.replica, start_control, replayed=True)
     if run.target_name == "keel":
         run.check(run.load(run.source_name, copy_aof(run.replica, tmp_path)), start_control)
 
@@ -158,7 +192,7 @@ def test_full_resynchronization(run):
 
 
 def test_incremental_aof(run):
-    run.check_files(run.incremental_aof)
+    run.check_files(run.incremental_aof, replayed=True)
 
 
 @pytest.mark.parametrize("preamble", ["no", "yes"], ids=["commands", "preamble"])
