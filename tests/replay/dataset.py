@@ -44,6 +44,15 @@ def differences(expected, actual):
     return found
 
 
+def without_fields(properties, fields):
+    """The properties of a key without these hash fields, or None if nothing remains."""
+    if not fields or properties is None or properties["type"] != "hash":
+        return properties
+    value = {field: text for field, text in properties["value"].items() if field not in fields}
+    times = [time for field, time in zip(sorted(properties["value"]), properties["field expiry times"]) if field in value]
+    return {**properties, "value": value, "field expiry times": times} if value else None
+
+
 def _read_keys(client, keys):
     types = {key: kind for key, kind in zip(keys, client.pipeline(["TYPE", key] for key in keys)) if kind != "none"}
     values = client.pipeline(["XINFO", "STREAM", key, "FULL", "COUNT", 0] if kind == "stream" else [READS[kind][0], key, *READS[kind][1:]]

@@ -79,10 +79,10 @@ class Run:
         """
         actual = dataset.of(target)
         found = dataset.differences(self.expected, actual)
+        if replayed and self.target_name in LOSE_PERSISTED_FIELDS:
+            found = {where: values for where, values in found.items() if self.differs_beyond_persisted_fields(where[:2], actual)}
         if self.target_name in FILE_FORMATS:
             found = {where: values for where, values in found.items() if not self.is_approximated(*where[1:])}
-        if replayed and self.target_name in LOSE_PERSISTED_FIELDS:
-            found = {where: values for where, values in found.items() if not self.removed_short_field_ttl(where[1])}
         found = {where: values for where, values in found.items() if not (where[2].startswith("delivery") and self.read_history(where[1]))}
         if found and self.source_name != "keel":
             from_control = dataset.differences(dataset.of(start_control(self.source_name)), actual)
@@ -103,17 +103,10 @@ class Run:
                     return True
         return False
 
-    def removed_short_field_ttl(self, key):
-        """A command gave fields of this hash a TTL of 1 ms, and a later one removed TTLs."""
-        name, short = key.decode(), False
-        for command in self.workload.commands_for(key):
-            if name not in command or "FIELDS" not in command:
-                continue
-            if short and ("HPERSIST" in command or "PERSIST" in command):
-                return True
-            before_ttl = name if "HPEXPIRE" in command else "PX"
-            short = short or (before_ttl, 1) in zip(command, command[1:])
-        return False
+    def differs_beyond_persisted_fields(self, db_and_key, actual):
+        fields = persisted_fields(db_and_key[1], self.workload.commands_for(db_and_key[1]))
+        source, target = (dataset.without_fields(data.get(db_and_key), fields) for data in (self.expected, actual))
+        return source != target
 
     def check_files(self, directory, replayed=False):
         self.check(self.load(self.target_name, directory), lambda name: self.load(name, directory), replayed)
@@ -127,6 +120,22 @@ class Run:
             kinds[name, commands[-1][0] if commands else ""].append(
                 "%s of %r in db %d after: %s\n    source: %.300r\n    target: %.300r" % (name, key, db, text, *values))
         return ["%d like: %s" % (len(examples), examples[0]) for examples in kinds.values()]
+
+
+def persisted_fields(key, commands):
+    """The hash fields that get a TTL of 1 ms, which a later command removes."""
+    name, short, persisted = key.decode(errors="replace"), set(), set()
+    for command in commands:
+        if name not in command or "FIELDS" not in command:
+            continue
+        count, *words = command[command.index("FIELDS") + 1:]
+        step = 2 if "HSETEX" in command else 1
+        fields = {str(field).encode() for field in words[::step][:count]} if isinstance(count, int) else set()
+        if "HPERSIST" in command or "PERSIST" in command:
+            persisted |= short & fields
+        elif (name if "HPEXPIRE" in command else "PX", 1) in zip(command, command[1:]):
+            short |= fields
+    return persisted
 
 
 def copy_aof(server, directory):
@@ -169,6 +178,17 @@ def test_which_servers_lose_a_persisted_field_from_their_own_aof(name, request, 
         assert c("HGET", "h", "b") == b"2"
     with run.load(name, copy_aof(source, tmp_path)).client() as c:
         assert c("HGET", "h", "b") == (None if name in LOSE_PERSISTED_FIELDS else b"2")
+
+
+def test_only_the_persisted_fields_may_differ():
+    commands = [["HSETEX", "h", "PX", 1, "FIELDS", 2, "a", "c", "b", "v"], ["HPEXPIRE", "h", 9, "FIELDS", 1, "c"],
+                ["HPERSIST", "h", "FIELDS", 2, "b", "c"]]
+    fields = persisted_fields(b"h", commands)
+    assert fields == {b"b"}
+    target = {"type": "hash", "expiry time": 5, "value": {b"c": b"3"}, "field expiry times": [7]}
+    source = {**target, "value": {b"c": b"3", b"b": b"2"}, "field expiry times": [-1, 7]}
+    assert dataset.without_fields(source, fields) == target
+    assert dataset.without_fields(source, {b"b", b"c"}) is None
 
 
 def test_every_write_command_and_option_was_accepted(run):
