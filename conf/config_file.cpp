@@ -15,6 +15,7 @@
 #include "conf/checks.h"
 #include "conf/config.h"
 #include "conf/file_text.h"
+#include "conf/key_prefix.h"
 #include "conf/near_name.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
@@ -254,6 +255,11 @@ Status Config::after_load() {
     }
     if (const Status valid = checks::sites_outside_cluster(view_); !valid)
         return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\n{}\n", product_, valid.error().text())};
+    for (const StoreSettings& store : settings_->stores.all) {
+        if (looks_like_pattern(store.prefix))
+            add_note(pattern_prefix_warning(fmt::format("backing store '{}'", store.name), store.prefix,
+                                            "Write it without the *, or other keys never reach the database."));
+    }
     return {};
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "conf/eviction_policies.h"
+#include "conf/key_prefix.h"
 #include "conf/parameter.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
@@ -106,8 +107,7 @@ Result<NamespaceSettings> parse_namespace(std::span<const std::string> words) {
         return Error{"the name must be 1 to 64 letters, digits, _ or -"};
     if (equal_nocase(space.name, kDefaultNamespace) || equal_nocase(space.name, "remove"))
         return Error{fmt::format("the name '{}' is reserved", space.name)};
-    // As a literal prefix it would match nothing, and leave the intended keys unprotected.
-    if (space.prefix.ends_with('*')) return Error{"the prefix is not a pattern: write it without the *"};
+    KEEL_TRY(check_key_prefix(space.prefix));
     KEEL_TRY(set_namespace_options(space, words.subspan(2)));
     return space;
 }

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "conf/key_prefix.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "protocol/base/number.h"
@@ -124,6 +125,9 @@ Status define_stores(std::vector<StoreSettings>& all, StoreWords words) {
         words = words.subspan(line.size());
         const auto existing = std::ranges::find(all, line[0], &StoreSettings::name);
         KEEL_TRY(StoreSettings store, parse_store(line, existing != all.end() ? *existing : StoreSettings{}));
+        if (existing == all.end()) {  // a file may have defined it, and the value of CONFIG GET must be accepted
+            KEEL_TRY(check_key_prefix(store.prefix));
+        }
         KEEL_TRY(existing != all.end() ? change_store(*existing, std::move(store)) : add_store(all, std::move(store)));
     }
     return {};

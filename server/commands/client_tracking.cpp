@@ -4,8 +4,11 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
+#include "conf/key_prefix.h"
+#include "protocol/base/log.h"
 #include "server/commands/client_commands.h"
 #include "server/server.h"
 
@@ -93,6 +96,15 @@ Result<Tracker> read_options(Args& args, const ClientSet& clients) {
     return wanted;
 }
 
+// Redis accepts such a prefix. It is logged once, because a client repeats the command on each connection.
+void warn_of_pattern_prefix(const Tracker& wanted, const Session& session) {
+    static bool has_warned = false;
+    const auto found = std::ranges::find_if(wanted.prefixes, looks_like_pattern);
+    if (found == wanted.prefixes.end() || std::exchange(has_warned, true)) return;
+    log_warning("{}", pattern_prefix_warning(fmt::format("CLIENT TRACKING from {}", session.peer_address), *found,
+                                             "Send it without the *, or the client misses invalidations."));
+}
+
 }  // namespace
 
 // CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]
@@ -102,6 +114,7 @@ Status ClientCommands::tracking(Context& cx) {
     KEEL_TRY(const Tracker wanted, read_options(cx.args, server_.clients));
     if (equal_nocase(status, "on")) {
         KEEL_TRY(check_options(wanted, session.tracker.get()));
+        warn_of_pattern_prefix(wanted, session);
         server_.tracking.enable(session, wanted);
     } else if (equal_nocase(status, "off")) {
         server_.tracking.disable(session);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // SITE CREATE, FORGET and LEAVE.
+#include "conf/key_prefix.h"
 #include "protocol/base/log.h"
 #include "server/core/role.h"
 #include "server/replication/replicator.h"
@@ -29,6 +30,7 @@ Status site_create(SiteService& service, Context& cx) {
     if (service.is_active()) return Error{"ERR the server is already in a group of sites. See SITE LEAVE"};
     const std::span<const Bytes> arguments = cx.args.rest();
     if (arguments.size() > kMaxPrefixes) return Error{fmt::format("ERR a group has at most {} prefixes", kMaxPrefixes)};
+    for (const Bytes prefix : arguments) KEEL_TRY(with_code("ERR ", check_key_prefix(prefix)));
     const SharedKeys shared{{arguments.begin(), arguments.end()}};
     KEEL_TRY(with_code("ERR ", check_shareable(service.deps(), shared)));
     KEEL_TRY(with_code("ERR ", check_existing_keys(cx.keyspace, shared)));

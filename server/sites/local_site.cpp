@@ -3,9 +3,11 @@
 
 #include <fmt/core.h>
 
+#include "conf/key_prefix.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/sites.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "protocol/base/log.h"
 #include "protocol/base/random.h"
 #include "replication/node.h"
 #include "server/core/loading.h"
@@ -53,6 +55,12 @@ Status LocalSite::end_startup() {
 // During startup, a later SITE LEAVE in the AOF can still resolve a conflict.
 Status LocalSite::check_new_prefixes() {
     if (!has_started_ || site_ == nullptr) return {};
+    for (const std::string& prefix : site_->group().prefixes()) {
+        if (!looks_like_pattern(prefix)) continue;
+        log_warning("{}", pattern_prefix_warning("the group of sites", prefix,
+                                                 "Other keys stay local. To change the prefixes, run SITE LEAVE at all "
+                                                 "sites, and create the group again."));
+    }
     Status shareable = check_shareable(deps_, deps_.keyspace.shared);
     // The error causes a full resync.
     if (deps_.role.is_applying && !deps_.replicator.divergence_text().empty())

@@ -180,3 +180,9 @@ def test_a_cluster_replies_like_one_server(start, c, c3):
     for key, options in [("doc:{0}0", []), ("doc:{0}9", ["COPY"])]:
         assert call(source, "MIGRATE", *clusters.address_of(target), key, 0, 60000, *options) == "OK"
     compare()
+
+
+def test_a_prefix_that_is_a_pattern_is_accepted_as_in_redis_and_logged(start):
+    server = start()
+    assert call(server, "FT.CREATE", "docs", "PREFIX", 2, "page:", "doc:*", "SCHEMA", "title", "TEXT") == "OK"
+    server.wait_log(r'prefix "doc:\*" of search index "docs" is not a pattern')

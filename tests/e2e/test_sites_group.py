@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Membership, links and restarts of sites, and the faults that users have reported for KeyDB and Riak."""
+import pathlib
 import random
 import shutil
 import signal
@@ -7,7 +8,7 @@ import signal
 import pytest
 
 from group import together
-from keel import free_port, keel_only, wait_for
+from keel import free_port, keel_only, unencrypted_only, wait_for
 from levels import call, code
 from links import ADMIN, ADMIN_ONLY, authority, require_ipv6, start_tls_only  # noqa: F401
 from migrations import wait_until_blocked
@@ -416,3 +417,25 @@ def test_a_write_that_a_concurrent_ttl_deletes_is_a_conflict(start):
         wait_for(lambda: site("DBSIZE") == 1)
         lost = [conflict for conflict in map(pairs, site("SITE", "CONFLICTS")) if conflict[b"subject"] == b"value"]
         assert [(one[b"key"], one[b"loser"], one[b"winner"]) for one in lost] == [(b"s:cart", b"us", b"eu")]
+
+
+def test_a_prefix_that_is_a_pattern_is_refused(start):
+    site = start_site(start, "paris")
+    assert "not a pattern" in site("SITE", "CREATE", "user:", "cart:*")
+    assert site("SITE", "CREATE", "user:", "cart:") == "OK"
+
+
+@unencrypted_only
+def test_a_stored_group_with_a_pattern_as_prefix_loads_with_a_warning(start):
+    config = {"rdbchecksum": "no", "rdbcompression": "no"}
+    site = start_site(start, "paris", config)
+    site.run("SITE CREATE cart:#; SAVE")
+    snapshot = pathlib.Path(site.server.file("dump.rdb")).read_bytes()
+    assert b"cart:#" in snapshot
+    server = start({**config, "site-name": "paris"})
+    server.kill()
+    server.wait_exit()
+    pathlib.Path(server.file("dump.rdb")).write_bytes(snapshot.replace(b"cart:#", b"cart:*"))
+    server.expect_exit = False
+    server.start().wait_log(r'prefix "cart:\*" of the group of sites is not a pattern')
+    assert call(server, "SITE", "LEAVE") == "OK"

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Backing stores that are added, changed and removed with CONFIG SET."""
+import re
+import subprocess
 import threading
 
 import pytest
@@ -36,6 +38,25 @@ def set_when_allowed(server, value):
 
 
 # ---- The value
+
+def test_a_prefix_that_is_a_pattern_is_refused(start):
+    server = start()
+    for value in ("users user:* write-through", "pages page: read-through all * read-through db 1"):
+        assert "not a pattern" in refusal(server, value)
+    assert setting(server) == ""
+
+
+def test_a_file_with_a_pattern_as_prefix_loads_with_a_warning(start):
+    warning = r"""prefix "user:\*" of backing store 'users' is not a pattern"""
+    server = start({"backing-store": "users user:* write-through"})
+    server.wait_log(warning)
+    checked = subprocess.run([server.binary, server.config_file, "--check-config"], cwd=server.dir,
+                             capture_output=True, text=True, timeout=60, check=True)
+    assert re.search(warning, checked.stdout)
+    configure(server, setting(server))
+    configure(server, "users fresh 60")
+    configure(server, "users remove")
+
 
 def test_config_set_changes_only_what_it_names_and_survives_a_rewrite(start):
     server = start(AOF)

@@ -470,3 +470,12 @@ def test_a_client_that_ends_while_it_is_told(server, c):
         time.sleep(0.005)
     assert readers[1].read() == push("k")
     assert c("PING") == "PONG"
+
+
+@keel_only
+def test_a_prefix_that_is_a_pattern_is_accepted_as_in_redis_and_logged_once(start):
+    server = start()
+    for _ in range(2):
+        with server.client(resp=3) as c:
+            assert c("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "user:*") == "OK"
+    assert server.log().count('prefix "user:*" of CLIENT TRACKING') == 1

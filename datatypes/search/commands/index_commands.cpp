@@ -3,11 +3,13 @@
 // The commands that define and describe indexes, aliases and synonyms.
 //
 // A writable replica can have definitions of its own. Those of its primary replace them.
+#include "conf/key_prefix.h"
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/commands/definition_change.h"
 #include "datatypes/search/migration/kept_definitions.h"
 #include "datatypes/search/replies/info_reply.h"
 #include "datatypes/search/saved_indexes.h"
+#include "protocol/base/log.h"
 
 namespace keel::search {
 
@@ -64,6 +66,12 @@ Status create_locally(Context& cx, DefinitionRequest request) {
         existing->last_used_ms = cx.now();
         if (!cx.args.logged()) return kIndexExists;
         if (existing->definition().name == request.definition.name) catalog->drop(*existing);
+    }
+    // Redis accepts such a prefix.
+    const std::vector<std::string>& prefixes = request.definition.prefixes;
+    if (const auto found = std::ranges::find_if(prefixes, looks_like_pattern); found != prefixes.end()) {
+        log_warning("{}", pattern_prefix_warning("search index " + quoted(Bytes{request.definition.name}), *found,
+                                                 "Drop the index, and create it without the *."));
     }
     catalog->create(cx.db(), std::move(request.definition), !request.skips_scan);
     return reply_changed(cx);
