@@ -39,10 +39,24 @@ constexpr ErrorText kNoLog{"ERR WAITAOF cannot be used when numlocal is set but 
 constexpr ErrorText kVotersLackData{
     "ERR The voters have restarted without data, and would overwrite this server's data. To keep it, run CONFIG SET "
     "consistency-voters 0 first."};
+constexpr ErrorText kLeavesVoters{
+    "ERR This server is the primary of a group of voters, and that address is not in its voter list, so the group "
+    "would "
+    "elect a primary again. Use FAILOVER to change the primary. To replicate from another server, first run CONFIG SET "
+    "consistency-voters 0 here, and then on the replicas."};
 constexpr ErrorText kFromReplica{"ERR Command is not valid when client is a replica."};
 constexpr ErrorText kReplicaofInCluster{"ERR REPLICAOF not allowed in cluster mode."};
 constexpr ErrorText kFailoverInCluster{
     "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead."};
+
+// A voter replicates only from its own group. A replica, or a primary without a majority, may have an outdated list.
+bool leaves_voters(const repl::Node& node, const repl::Address& target) {
+    const repl::VoterGroup& voters = node.voters();
+    if (node.follows() || !voters.has_list() || voters.lacks_majority()) return false;
+    return std::ranges::none_of(voters.record().voters.all, [&](const repl::Voter& voter) {
+        return voter.id != voters.record().id && voter.address == target;
+    });
+}
 }  // namespace
 
 // REPLICAOF host port, REPLICAOF NO ONE
@@ -78,6 +92,7 @@ Status ReplicationCommands::replicaof(Context& cx) {
         cx.reply().simple("OK Already connected to specified master");
         return {};
     }
+    if (leaves_voters(server_.replicator.node(), address)) return kLeavesVoters;
     settings.primary_host = address.host;
     settings.primary_port = address.port;
     server_.replicator.follow(address.host, address.port);

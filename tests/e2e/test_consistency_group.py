@@ -137,15 +137,15 @@ def test_a_deposed_primary_serves_no_stale_read(start, leases):
         assert [code(reply) for reply in replies] == [b"old", "UNCERTAIN", "TRYAGAIN"]
 
 
-@pytest.mark.parametrize("ending", [["REPLICAOF", "127.0.0.1", 1], ["SHUTDOWN", "NOW"]])
+@pytest.mark.parametrize("ending", ["REPLICAOF", "SHUTDOWN"])
 def test_held_replies_become_uncertain_when_the_primary_ends(start, ending):
     primary, first, second = voter_group(start)
     without_quorum_check(primary)
     with stopped(first), stopped(second), primary.client() as c, primary.client() as admin:
         c.send("CONSISTENCY", "QUORUM", "SET", "k", 1)
         wait_for(lambda: admin("GET", "k") == b"1", 20)
-        primary.expect_exit = ending[0] == "SHUTDOWN"
-        admin.send(*ending)
+        primary.expect_exit = ending == "SHUTDOWN"
+        admin.send(ending, *(["NOW"] if ending == "SHUTDOWN" else ["127.0.0.1", first.port]))
         assert c.read().code == "UNCERTAIN"
 
 

@@ -5,15 +5,19 @@ of a server that is written to.
 peers.py lists the servers. Tests with a peer that is not installed are skipped.
 """
 import os
+import pathlib
+import re
 import time
 
 import pytest
 
 import keel
+import manual
 import peers
 from certificates import Authority, directives
-from group import Counters, digest, linked, primary, replica_of, replication, syncs, together
+from group import Counters, call, digest, linked, primary, replica_of, replication, restarted, syncs, together
 from keel import free_port, keel_only, wait_for
+from levels import wait_until_ready
 from resp import Error
 
 pytestmark = [keel_only, keel.plain_only, pytest.mark.skipif(not keel.PEER, reason="no redis-server to replicate with")]
@@ -274,6 +278,78 @@ def test_a_move_under_load(start, first, second, time_limit):
         assert d("MGET", *["counter:%d" % i for i in range(4)]) == [b"%d" % n for n in clients.acknowledged]
     together(new, old)
     assert syncs(new)[0] == 0
+
+
+def documented_commands():
+    """The `sh` blocks of the live migration: the check, the pause, the switch, and disabling the voters."""
+    text = pathlib.Path(keel.ROOT, "docs/guides/migrate.md").read_text().partition("## Migrating data files")[0]
+    return [[line.partition("#")[0].split() for line in re.split("[;\n]", block) if line.strip()]
+            for block in manual.code_blocks(text, "sh")]
+
+
+def run_documented(commands, hosts):
+    """Returns the errors."""
+    replies = []
+    for _, _, host, *words in commands:
+        if words[0] == "REPLICAOF" and words[1] in hosts:
+            words[1:] = "127.0.0.1", hosts[words[1]].port
+        replies.append(call(hosts[host], *words))
+    return [reply for reply in replies if isinstance(reply, Error)]
+
+
+def migrate_to_voters(start, peer):
+    """Returns the servers by their names in the guide."""
+    old = primary(start, binary=program(peer))
+    fill(old)
+    config = {"consistency-voters": 3, "consistency-election-timeout": 500, "consistency-group-name": "shop",
+              "appendonly": "yes"}
+    new = replica_of(start, old, config)
+    hosts = {"old": old, "new": new, "new2": replica_of(start, new, config), "new3": replica_of(start, new, config)}
+    together(*hosts.values())
+    switch_primary(hosts)
+    wait_until_ready([new, hosts["new2"], hosts["new3"]])
+    assert call(new, "SET", "on-keel", 1) == "OK"
+    together(new, old)
+    return hosts
+
+
+def switch_primary(hosts):
+    _, pause, switch, *_ = documented_commands()
+    assert run_documented(pause, hosts) == []
+    wait_for(lambda: len({replication(hosts[name])["master_repl_offset"] for name in ("old", "new")}) == 1, 10)
+    # The servers have no password.
+    assert run_documented([command for command in switch if "masterauth" not in command], hosts) == []
+
+
+@pytest.mark.parametrize("peer", PEERS)
+def test_switching_back_from_voters_as_documented(start, peer):
+    hosts = migrate_to_voters(start, peer)
+    old, *voters = hosts.values()
+    refusal = call(hosts["new"], "REPLICAOF", "127.0.0.1", old.port)
+    assert isinstance(refusal, Error) and "CONFIG SET consistency-voters 0" in refusal
+    assert call(hosts["new"], "SET", "still-primary", 1) == "OK"
+
+    assert run_documented(documented_commands()[3], hosts) == []
+    together(hosts["new"], old)
+    full_syncs = syncs(old)[0]
+    switch_primary({"old": hosts["new"], "new": old})
+    assert call(old, "SET", "back", 1) == "OK"
+    together(old, *voters)
+    assert syncs(old)[0] == full_syncs
+    for server in voters:
+        restarted(server)
+    together(old, *voters, seconds=40)
+    assert [call(server, "SET", "k", 1).code for server in voters] == ["READONLY"] * 3
+    assert call(old, "MGET", "on-keel", "still-primary", "back") == [b"1"] * 3
+
+
+def test_a_single_voter_refuses_to_leave_its_group(start):
+    server, other = start({"consistency-voters": 1}), primary(start, binary=keel.PEER)
+    wait_until_ready([server])
+    for command in ("REPLICAOF", "SLAVEOF"):
+        assert "consistency-voters 0" in call(server, command, "127.0.0.1", other.port)
+    assert call(server, "CONFIG", "SET", "consistency-voters", 0) == call(server, "REPLICAOF", "127.0.0.1", other.port) == "OK"
+    together(other, server)
 
 
 # ---- What tools rely on
