@@ -8,12 +8,14 @@
 #include "conf/settings/process.h"
 #include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/keyspace/namespaces.h"
 #include "datatypes/stream/lookup.h"
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
 #include "server/core/invalidated_event.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
+#include "server/namespaces/feed_growth.h"
 #include "server/session/call.h"
 #include "server/storage/command_stream.h"
 
@@ -132,7 +134,10 @@ void FeedWriter::add_value(const Found& found, const Change& change) {
         return;
     }
     if (change.event.name == events::kDel.name) return;
-    const Entry* const entry = deps_.keyspace.db(change.db).table().find(change.key, hash_key(change.key));
+    const Database& db = deps_.keyspace.db(change.db);
+    // Such a change could not be refused: each expiring field of a hash would add a copy of the other fields.
+    if (is_far_over_limit(db.namespaces()->of(change.key)) && has_feed_backlog(db, change.key)) return;
+    const Entry* const entry = db.table().find(change.key, hash_key(change.key));
     if (entry == nullptr) return;
     value_.assign(deps_.keyspace, *entry, found.space->feed_value_bytes);
     value_.append_to(words_);

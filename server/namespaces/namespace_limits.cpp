@@ -11,6 +11,7 @@
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/timeseries/rules/linked_keys.h"
 #include "server/core/scheduler.h"
+#include "server/namespaces/feed_growth.h"
 #include "server/namespaces/namespace_levels.h"
 
 namespace keel {
@@ -29,6 +30,13 @@ Error refuse_in_namespace(Namespace& space, bool is_oversized) {
 // It would evict the whole namespace, and then its own key.
 bool exceeds_namespace(const Namespace& space, const Call& call) {
     return call.request_bytes > space.settings().max_bytes;
+}
+
+bool overfills_feed(const Keyspace& keyspace, const Namespace& space, const Footprint::Step& step,
+                    const KeyPosition& key) {
+    if (!space.settings().has_feed() || !space.is_over_limit()) return false;
+    const FeedGrowth growth = feed_growth(keyspace, step, key);
+    return growth == FeedGrowth::update || (growth == FeedGrowth::removal && is_far_over_limit(space));
 }
 
 // The namespaces above their limit that the compaction rules of the step's series write to.
@@ -108,9 +116,13 @@ void NamespaceLimits::each_growth(Footprint& footprint, absl::FunctionRef<bool(c
         const bool is_script = has(step.flags, Flag::runs_script);
         const Namespace& source = namespaces_.in(step.db).of(call.words[step.keys.front().index]);
         for (const KeyPosition& key : step.keys) {
+            const Namespace& space = namespaces_.in(step.written_db(key)).of(call.words[key.index]);
+            if (overfills_feed(keyspace_, space, step, key)) {
+                if (!visit({*all_.at(&space), true, false})) return;
+                continue;
+            }
             const bool is_written = has(key.use, Use::insert | Use::update);
             if (!is_written && (!adds || has(key.use, Use::ro | Use::erase))) continue;
-            const Namespace& space = namespaces_.in(step.written_db(key)).of(call.words[key.index]);
             // RENAME, MOVE and SMOVE add nothing to the server, but can add to another namespace.
             const bool moves_in =
                 &space != &source && (step.target_db != step.db || has(step.keys.front().use, Use::erase));

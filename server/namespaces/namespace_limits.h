@@ -4,7 +4,8 @@
 // The server's Evictor uses the same Evictors at the server's limit.
 //
 // Invariants:
-//   1. A namespace's limit evicts only its keys, and delays or refuses only the requests that add data to it.
+//   1. A namespace's limit evicts only its keys, and delays or refuses only the requests that add data to it, or
+//      events to its feed (feed_growth.h).
 //   2. It never stops loading, replication, a slot import, `import-mode`, or a script or transaction that has written.
 //   3. While the tier can make room, it evicts only for writes (server/tier/cooling_allowance.h).
 #pragma once

@@ -31,6 +31,7 @@
 #include "server/core/cold_keys.h"
 #include "server/core/waiters.h"
 #include "server/memory/reclaimer.h"
+#include "server/namespaces/feed_growth.h"
 #include "server/namespaces/namespace_levels.h"
 #include "server/namespaces/namespace_limits.h"
 #include "server/replication/older_voters.h"
@@ -314,13 +315,20 @@ struct MaxMemory {
         return !server.evictor.over_limit() && !server.compaction.catching_up() && !call.is_oversized;
     }
 
+    static bool overfills_feed(auto& server, Request& request) {
+        if (server.feeds == nullptr) return false;
+        const FeedGrowth growth = feed_growth(server.keyspace, request.footprint);
+        return growth == FeedGrowth::update ||
+               (growth == FeedGrowth::removal && server.evictor.excess_bytes() > max_promotion_excess(server.settings));
+    }
+
     // may: it waits for eviction. must: it is also refused if that fails.
     enum class Need : std::uint8_t { no, may, must };
     static Need need_of(auto& server, Request& request) {
         // Queued commands take memory too. Administrative ones are exempt: Sentinel demotes a primary with a transaction.
         if (request.footprint.is_queued() && !request.command().is(Flag::admin)) return Need::must;
         const Flag flags = request.footprint.flags();
-        if (has(flags, Flag::denyoom)) return Need::must;
+        if (has(flags, Flag::denyoom) || overfills_feed(server, request)) return Need::must;
         if (request.command().name() == "store|done") return Need::may;
         // Any write makes its values hot.
         if (server.tier && has(flags, Flag::write | Flag::may_replicate) &&
@@ -331,7 +339,9 @@ struct MaxMemory {
     }
 
     static Verdict check_script(auto& server, Request& request) {
-        if (!request.command().is(Flag::denyoom) || request.script->allows_oom) return Verdict::pass;
+        const bool grows =
+            request.command().is(Flag::denyoom) || (request.is_out_of_memory && overfills_feed(server, request));
+        if (!grows || request.script->allows_oom) return Verdict::pass;
         if (must_finish_script<Origin::script>(request) || belongs_on_other_voter(server)) return Verdict::pass;
         if (request.is_out_of_memory) return request.refuse(errors::kOom);
         return server.tier && server.tier->refuses_writers() ? request.refuse(kTierWriteTimeout) : Verdict::pass;

@@ -19,7 +19,7 @@ import tiers
 from group import call, primary, replica_of, together
 from keel import ROOT, info_of, keel_only, plain_only, wait_for
 from levels import code, voter_group
-from namespaces import check, usage
+from namespaces import MB, check, limit_server, usage
 from played_connector import PlayedConnector, store_line
 from resp import Error
 from test_consistency_group import unconfirmed
@@ -261,6 +261,117 @@ def test_a_full_namespace_can_be_consumed(c):
     assert c("DEL", "order:1") == 1 and events(c)[-1] == "del order:1"
     ids = [entry[0] for entry in c("XREADGROUP", "GROUP", "billing", "me", "STREAMS", "changes", ">")[0][1]]
     run(c, ["XACKDEL", "changes", "billing", "ACKED", "IDS", len(ids), *ids], "SET order:1 a")
+
+
+# ---- Memory limits
+
+LARGE = "x" * 4000
+FIELDS = [word for i in range(500) for word in ("f%d" % i, 1)]
+
+
+@pytest.fixture(params=["namespace", "server"])
+def limited(request, start):
+    """A client of a server with a feed that nothing consumes. The namespace or the server has 2 MB left."""
+    with start({"namespace": "orders order: feed changes feed-group billing feed-values 4kb"}).client() as client:
+        if request.param == "namespace":
+            run(client, "NAMESPACE SET orders maxmemory 2mb")
+        else:
+            limit_server(client, 2 * MB)
+        yield client
+        check(client)
+
+
+def is_refused(client, requests):
+    replies = client.pipeline([request.split() if isinstance(request, str) else request for request in requests])
+    return any(isinstance(reply, Error) and "OOM" in reply for reply in replies)
+
+
+def repeat_until_refused(client, *requests):
+    """The feed must not pass a limit of 2 MB by much more than the margin for removals."""
+    for _ in range(100):
+        if is_refused(client, requests * 50):
+            return
+        assert usage(client)["orders"]["bytes"] < 8 * MB
+    pytest.fail("no request was refused")
+
+
+def consume_all(client):
+    while found := client("XREADGROUP", "GROUP", "billing", "me", "COUNT", 100, "STREAMS", "changes", ">"):
+        ids = [entry[0] for entry in found[0][1]]
+        run(client, ["XACKDEL", "changes", "billing", "ACKED", "IDS", len(ids), *ids])
+
+
+LONG_KEY = "order:" + "k" * 2000
+GROWING = {
+    "GETEX": ["GETEX order:string EX 1000"],
+    "EXPIRE": ["EXPIRE order:string 1000", "PERSIST order:string"],
+    "RENAME": ["RENAME order:string order:other", "RENAME order:other order:string"],
+    "HEXPIRE": ["HEXPIRE order:hash 1000 FIELDS 1 f1"],
+    "JSON.TOGGLE": ["JSON.TOGGLE order:json $.flag"],
+    "XGROUP SETID": ["XGROUP SETID %s:stream group 0" % LONG_KEY],
+    "LTRIM": ["LTRIM %s:list 0 -1" % LONG_KEY],
+    "LMOVE": ["LMOVE %s:list %s:list LEFT LEFT" % (LONG_KEY, LONG_KEY)],
+    "transaction": ["MULTI", "EXPIRE order:string 1000", "EXEC"],
+    "script": [["EVAL", "return redis.call('EXPIRE', 'order:string', 1000)", 0]],
+    "script that has written": [["EVAL", "redis.call('DEL', 'none') return redis.call('SET', KEYS[1], ARGV[1])",
+                                 1, "order:string", LARGE]],
+}
+
+
+@pytest.mark.parametrize("name", GROWING)
+def test_no_write_grows_a_feed_without_bound(limited, name):
+    run(limited, ["SET", "order:string", LARGE], ["HSET", "order:hash", *FIELDS], "RPUSH %s:list a" % LONG_KEY,
+        ["JSON.SET", "order:json", "$", '{"flag":true,"text":"%s"}' % LARGE],
+        "XGROUP CREATE %s:stream group 0 MKSTREAM" % LONG_KEY)
+    repeat_until_refused(limited, *GROWING[name])
+    consume_all(limited)
+    assert not is_refused(limited, GROWING[name])
+
+
+def test_deleting_and_consuming_work_at_the_limit(limited):
+    run(limited, ["MSET", "order:1", LARGE, "order:2", 2, "order:3", 3, "order:4", 4], "HSET order:hash a 1 b 2",
+        "RPUSH order:list a b c", 'JSON.SET order:json $ {"a":1,"b":2}', "XADD order:stream 1-1 a b",
+        "XGROUP CREATE order:stream group 0", "SET other 1")
+    repeat_until_refused(limited, "EXPIRE order:1 1000")
+    run(limited, "DEL order:2", "GETDEL order:3", "GETEX order:1", "HDEL order:hash a", "LPOP order:list",
+        "BLPOP order:list 0", "JSON.DEL order:json $.a", "XREADGROUP GROUP group me STREAMS order:stream >",
+        "XACK order:stream group 1-1", "XACKDEL order:stream group IDS 1 1-1", "EXPIRE other 1000",
+        "RENAME order:4 outside", ["EVAL", "return redis.call('HDEL', KEYS[1], 'b')", 1, "order:hash"])
+    assert events(limited)[-2:] == ["hdel order:hash", "del order:hash"]
+
+
+def test_removals_stop_far_above_the_limit_but_keys_can_be_deleted(limited):
+    run(limited, ["RPUSH", LONG_KEY, *["a"] * 10000], "MSET order:1 1 order:2 2")
+    repeat_until_refused(limited, ["LPOP", LONG_KEY])
+    run(limited, "UNLINK order:1", "GETDEL order:2")
+    assert events(limited)[-2:] == ["del order:1", "del order:2"]
+    consume_all(limited)
+    run(limited, ["LPOP", LONG_KEY])
+
+
+def test_removals_work_far_above_a_lowered_limit_while_the_feed_is_consumed(c):
+    run(c, ["RPUSH", "order:list", *[LARGE] * 1000], "NAMESPACE SET orders maxmemory 100kb", *["LPOP order:list"] * 10)
+
+
+def test_changes_that_cannot_be_refused_omit_their_values_far_above_the_limit(start):
+    with start({"namespace": "orders order: maxmemory 2mb feed changes feed-values 4kb"}).client() as c:
+        run(c, "CONFIG SET import-mode yes")
+        for key in range(20):
+            run(c, ["HSET", "order:%d" % key, "large", "x" * 2000, *FIELDS[:600]])
+        run(c, "CONFIG SET import-mode no")
+        script = """for key = 0, 19 do for field = 0, 299 do
+            redis.call('HPEXPIREAT', 'order:' .. key, 1, 'FIELDS', 1, 'f' .. field) end end"""
+        run(c, ["EVAL", script, 0])
+        assert c("XLEN", "changes") == 6000 and usage(c)["orders"]["bytes"] < 8 * MB
+
+
+def test_the_feeds_of_a_cluster_are_bounded(start):
+    config = {"namespace": "orders order: maxmemory 2mb feed changes feed-values 4kb"}
+    with clusters.cluster(start, 1, config=config)[0].client() as c:
+        run(c, ["SET", "order:1", LARGE], ["RPUSH", LONG_KEY, "a"])
+        repeat_until_refused(c, "EXPIRE order:1 1000")
+        repeat_until_refused(c, ["LTRIM", LONG_KEY, 0, -1])
+        run(c, "DEL order:1")
 
 
 # ---- Rebuilding the data

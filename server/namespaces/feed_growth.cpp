@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/namespaces/feed_growth.h"
+
+#include <algorithm>
+#include <string>
+
+#include "datatypes/keyspace/feed_keys.h"
+#include "datatypes/keyspace/keyspace.h"
+#include "datatypes/keyspace/namespaces.h"
+#include "datatypes/stream/lookup.h"
+
+namespace keel {
+
+namespace {
+
+constexpr std::uint64_t kFeedMarginBytes = std::uint64_t{1} << 20;
+
+// For a key that the command writes.
+FeedGrowth growth_of_write(const Call& call, Use use) {
+    // Deliveries and acknowledgements are no events.
+    static constexpr Bytes kConsumers[] = {"xreadgroup", "xack", "xnack", "xclaim", "xautoclaim"};
+    static constexpr Bytes kKeyRemovals[] = {"getdel", "delex", "migrate", "rename", "renamenx"};
+    // Their key specs say `update`.
+    static constexpr Bytes kOtherRemovals[] = {"xackdel",     "json.del",     "json.forget",  "json.clear",
+                                               "json.arrpop", "json.arrtrim", "ts.deleterule"};
+    const Bytes name = call.command->name();
+    const bool only_erases = has(use, Use::erase) && !has(use, Use::insert | Use::update);
+    if (only_erases && (has(use, Use::rm) || std::ranges::count(kKeyRemovals, name) != 0)) return FeedGrowth::none;
+    if (std::ranges::count(kConsumers, name) != 0 || (name == "getex" && call.words.size() == 2))
+        return FeedGrowth::none;
+    return only_erases || std::ranges::count(kOtherRemovals, name) != 0 ? FeedGrowth::removal : FeedGrowth::update;
+}
+
+}  // namespace
+
+FeedGrowth feed_growth(const Keyspace& keyspace, const Footprint::Step& step, const KeyPosition& key) {
+    // A script with flags has `denyoom`, has declared `allow-oom`, or does not write.
+    const bool is_script = has(step.flags, Flag::runs_script);
+    if (!has(step.flags, is_script ? Flag::may_replicate : Flag::write) || has(key.use, Use::ro | Use::not_key))
+        return FeedGrowth::none;
+    const Database& db = keyspace.db(step.written_db(key));
+    const Bytes name = step.call->words[key.index];
+    const NamespaceSettings* const space = namespace_with_feed(db, name);
+    if (space == nullptr || is_feed_key(*space, name)) return FeedGrowth::none;
+    const FeedGrowth growth = is_script ? FeedGrowth::removal : growth_of_write(*step.call, key.use);
+    return growth == FeedGrowth::removal && !has_feed_backlog(db, name) ? FeedGrowth::none : growth;
+}
+
+FeedGrowth feed_growth(const Keyspace& keyspace, Footprint& footprint) {
+    FeedGrowth highest = FeedGrowth::none;
+    if (!has(footprint.flags(), Flag::write | Flag::may_replicate)) return highest;
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!step.has_valid_keys) continue;
+        for (const KeyPosition& key : step.keys) highest = std::max(highest, feed_growth(keyspace, step, key));
+    }
+    return highest;
+}
+
+bool is_far_over_limit(const Namespace& space) {
+    const std::uint64_t max_bytes = space.settings().max_bytes;
+    return space.is_over_limit() && space.bytes() - max_bytes > std::max(max_bytes / 16, kFeedMarginBytes);
+}
+
+bool has_feed_backlog(const Database& db, Bytes key) {
+    const NamespaceSettings* const space = namespace_with_feed(db, key);
+    if (space == nullptr) return false;
+    std::string scratch;
+    const Key feed = feed_of_key(*space, key, scratch);
+    const Entry* const entry = db.table().find(feed.text, feed.hash);
+    if (entry == nullptr || entry->type() != Type::stream || stream::stream_of(entry)->length() == 0) return false;
+    // A cluster has 16,384 streams, so a margin for each would be no bound.
+    return keys_have_slots() || estimated_bytes(entry->value()) > kFeedMarginBytes;
+}
+
+}  // namespace keel

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// How a write grows a change feed, for the memory limits. Each change appends an event, so a command without `denyoom`
+// can take memory too.
+//
+//     the write                                          at a limit   far above it, if the feed has a backlog
+//     consumes a stream, or deletes whole keys           runs         runs: there is one event for each key
+//     removes part of a value: HDEL, LPOP, LTRIM         runs         OOM: an event can be larger than what was removed
+//     any other: EXPIRE, RENAME, JSON.TOGGLE             OOM          OOM
+//
+// A script without flags counts as a removal from the keys that it declares, as it cannot be stopped once it has written.
+//
+// Not here: the refusals (namespace_limits.h for a namespace's limit, request/admission_checks.h for the server's).
+#pragma once
+
+#include <cstdint>
+
+#include "server/core/footprint.h"
+
+namespace keel {
+
+class Namespace;
+
+enum class FeedGrowth : std::uint8_t {
+    none,     // never refused
+    removal,  // refused far above a limit
+    update,   // refused at a limit
+};
+
+// For one of the keys of the step.
+[[nodiscard]] FeedGrowth feed_growth(const Keyspace& keyspace, const Footprint::Step& step, const KeyPosition& key);
+// The highest of all keys of the request.
+[[nodiscard]] FeedGrowth feed_growth(const Keyspace& keyspace, Footprint& footprint);
+
+[[nodiscard]] bool is_far_over_limit(const Namespace& space);
+// Whether the consumers are behind in the stream that gets the events of this key.
+[[nodiscard]] bool has_feed_backlog(const Database& db, Bytes key);
+
+}  // namespace keel
