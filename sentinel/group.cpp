@@ -139,7 +139,7 @@ void Group::send_hello(Instance& instance) {
     // While writes are paused, PUBLISH blocks the connection that the failover needs.
     // A frozen primary must find the new configuration behind the old hellos when it resumes (`min-sentinels-to-write`).
     const bool is_handing_over = &instance == primary_.get() && promoted_ != nullptr && instance.report.is_primary;
-    if (is_handing_over && !instance.is_sdown) return;
+    if ((is_handing_over || clock_.steady_us() < instance.pause_end_us) && !instance.is_sdown) return;
     instance.hello_sent_us = clock_.steady_us();
     const Hello hello{host_.own_address(instance), common_.id,   common_.epoch, name_,
                       host_.shown(current()),      config_epoch_};

@@ -253,6 +253,7 @@ class Group {
     bool is_forced_ = false;
     Handover handover_ = Handover::none;
     std::int64_t handover_sent_us_ = 0;
+    std::int64_t handover_accepted_us_ = 0;
     Instance* promoted_ = nullptr;  // one of `replicas_`
     std::string promoted_run_id_;
     std::int64_t next_attempt_us_ = 0;

@@ -8,6 +8,7 @@
 
 #include "protocol/base/check.h"
 #include "sentinel/group.h"
+#include "sentinel/write_pause.h"
 
 namespace keel::sentinel {
 
@@ -167,18 +168,21 @@ void Group::request_handover() {
         return promote_directly("the selected replica is not connected to it");
     handover_ = Handover::requested;
     handover_sent_us_ = clock_.steady_us();
+    const std::int64_t timeout_ms = std::min(kHandoverMs, settings_.failover_timeout_ms);
+    pause_writes(host_, *primary_, handover_sent_us_, timeout_ms + kUnresponsiveUs / kMsUs);
     host_.send(*primary_, RequestKind::failover,
-               {"FAILOVER", "TO", target->host, std::to_string(target->port), "TIMEOUT",
-                std::to_string(std::min(kHandoverMs, settings_.failover_timeout_ms))});
+               {"FAILOVER", "TO", target->host, std::to_string(target->port), "TIMEOUT", std::to_string(timeout_ms)});
 }
 
 void Group::handle_failover_reply(const Answer& answer) {
     if (state_ != State::wait_promotion || handover_ != Handover::requested) return;
     // A FAILOVER that is in progress pauses writes, and may have the same target.
-    if (!answer.is_error || answer.text.find("already in progress") != std::string::npos)
+    if (!answer.is_error || answer.text.find("already in progress") != std::string::npos) {
         handover_ = Handover::accepted;
-    else if (!is_foreign(*promoted_))
+        handover_accepted_us_ = clock_.steady_us();
+    } else if (!is_foreign(*promoted_)) {
         promote_directly(fmt::format("FAILOVER returned '{}'", answer.text));
+    }
 }
 
 void Group::promote_directly(const std::string& reason) {
@@ -207,6 +211,10 @@ void Group::await_promotion() {
         if (waited_us >= std::min(timeout_us, kMaxPromotionUs)) abort("did not become a primary in time");
         return;
     }
+    // The primary has aborted FAILOVER.
+    if (handover_ == Handover::accepted && primary_->info_us > handover_accepted_us_ && primary_->report.is_primary &&
+        !primary_->report.is_failing_over)
+        resume_writes(host_, *primary_, now_us);
     // A primary that is stopped during the handover may restart at any moment, and would accept writes again.
     if (promoted_->has_current_report()) {
         if (!primary_->is_connected && now_us - primary_->disconnected_us >= kStoppedUs)
@@ -217,6 +225,7 @@ void Group::await_promotion() {
     // CLIENT PAUSE blocks the connection at the first hello message.
     if (primary_->silence_us(now_us) >= kUnresponsiveUs ||
         (handover_ == Handover::requested && now_us - handover_sent_us_ >= kUnresponsiveUs)) {
+        if (handover_ == Handover::requested) primary_->has_other_pause = true;  // which Redis does not report
         if (promoted_->has_current_report()) return promote_directly("it does not reply");
     }
     if (waited_us >= std::min(timeout_us, kHandoverMs * kMsUs) + kUnresponsiveUs)
@@ -307,6 +316,7 @@ void Group::abort_failover(const std::string& event) {
     constexpr int kMaxDoublings = 4;
     KEEL_CHECK(state_ != State::none && state_ != State::reconf_replicas);
     emit_event(Host::Level::warning, event, *primary_);
+    resume_writes(host_, *primary_, clock_.steady_us());
     set_state(State::none);
     const std::uint64_t delay_us = kRetryUs << std::min(failed_attempts_++, kMaxDoublings);
     next_attempt_us_ = clock_.steady_us() + static_cast<std::int64_t>(delay_us + random_.below(delay_us));

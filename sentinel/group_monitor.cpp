@@ -41,6 +41,7 @@ void Group::send_periodic_requests(Instance& instance) {
 
 std::int64_t Group::info_period_us(const Instance& server) const {
     if (state_ == State::reconf_replicas || &server == promoted_) return kFailoverTickUs;
+    if (state_ == State::wait_promotion && server.pause_end_us != 0) return kTickUs;  // it may abort FAILOVER
     const std::int64_t usual_us = common_.times.info_ms * kMsUs;
     bool is_urgent = diverged_us_ != 0 || server.report.is_loading || primary_->rejects_ping_us != 0;
     if (server.kind == Instance::Kind::replica) {
@@ -85,6 +86,7 @@ void Group::probe_permissions(Instance& server) {
     host_.send(server, RequestKind::acl_probe, {"EXEC"});
     host_.send(server, RequestKind::acl_probe, {"SLAVEOF", "acl", "probe"});
     host_.send(server, RequestKind::acl_probe, {"CLIENT", "KILL", "TYPE", "acl-probe"});
+    host_.send(server, RequestKind::acl_probe, {"CLIENT", "PAUSE", "acl-probe"});
     host_.send(server, RequestKind::acl_probe, {"FAILOVER", "TIMEOUT", "0"});
 }
 

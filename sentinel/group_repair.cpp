@@ -9,6 +9,7 @@
 
 #include "protocol/base/check.h"
 #include "sentinel/group.h"
+#include "sentinel/write_pause.h"
 
 namespace keel::sentinel {
 
@@ -175,9 +176,13 @@ void Group::handle_replicaof_reply(Instance& server, RequestKind request, const 
         return host_.send(server, RequestKind::replicaof_retry, server.replicaof_request);
     if (result.is_error && result.text != server.auth_error)
         host_.log(fmt::format("Server {} of {} rejected SLAVEOF: {}", label(server.address), name_, result.text));
+    // The clients are disconnected, and the rest of FAILOVER has its own pause.
+    if (request == RequestKind::replicaof_exec && result.text.find("while failing over") != std::string::npos)
+        resume_writes(host_, server, clock_.steady_us());
     if (result.is_error) return;
     server.awaits_demotion = false;  // if it is a primary again later, another Sentinel may have promoted it
     if (request == RequestKind::replicaof_retry) rewrite_config_and_kill_clients(server);
+    resume_writes(host_, server, clock_.steady_us());
 }
 
 // The new role survives a restart, and clients ask for the primary's address again.

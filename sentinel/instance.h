@@ -84,6 +84,8 @@ struct Instance {
     std::int64_t replicaof_us = 0;   // the latest SLAVEOF or its reply; older reports do not show its effect
     std::vector<std::string> replicaof_request;
     Reconf reconf = Reconf::none;
+    std::int64_t pause_end_us = 0;  // of this Sentinel's CLIENT PAUSE
+    bool has_other_pause = false;   // another client has sent CLIENT PAUSE too, which CLIENT UNPAUSE would end
 
     // Another Sentinel.
     std::int64_t discovered_us = 0;

@@ -84,6 +84,8 @@ ServerReport ServerReport::read(Bytes info) {
         read_history_field(out, name, value);
         if (name == "run_id") out.run_id = value;
         if (name == "loading") out.is_loading = value == "1";
+        if (name == "master_failover_state") out.is_failing_over = value != "no-failover";
+        if (name == "paused_timeout_milliseconds") out.pause_left_ms = parse_integer(value).value_or(0);
         if (name == "aof_enabled") has_aof = value == "1";
         if (name == "rdb_last_load_keys_loaded") loaded_no_keys = value == "0";
         if (name.starts_with("db") && value.starts_with("keys=") && !value.starts_with("keys=0")) out.has_keys = true;

@@ -36,6 +36,8 @@ struct ServerReport {
     bool is_voter = false;
     bool has_majority = false;  // it is a primary, and a majority of its voters responds
     std::int64_t voter_epoch = 0;
+    bool is_failing_over = false;    // FAILOVER is in progress
+    std::int64_t pause_left_ms = 0;  // of CLIENT PAUSE; Redis does not report it
 
     // Ignores unknown and malformed lines.
     [[nodiscard]] static ServerReport read(Bytes info);

@@ -34,7 +34,7 @@ void Failover::pause_writes(bool paused) {
         return deps_.stream.hand_over();
     }
     deps_.pause.release(Pause::Reason::failover);
-    deps_.clients.wake_all(Parked::paused);
+    if (!deps_.pause.spans_demotion()) deps_.clients.wake_all(Parked::paused);  // else when CLIENT PAUSE ends
 }
 
 void Failover::request_acks() { deps_.replicator.ask_for_acks(); }

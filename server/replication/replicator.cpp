@@ -154,7 +154,10 @@ void Replicator::end() {
 void Replicator::follow(const std::string& host, std::int32_t port, bool takes_over) {
     const ReplicationDependencies& deps = parts_->deps;
     deps.stream.hand_over();  // the last that this server did by itself
-    if (!role_.is_replica) parts_->client_writes.on_demoted(node().history());
+    if (!role_.is_replica) {
+        parts_->client_writes.on_demoted(node().history());
+        deps.pause.note_role_change(true);
+    }
     role_.is_replica = true;
     asks_again_ = false;
     parts_->primary.reset_stats();
@@ -187,6 +190,7 @@ void Replicator::Parts::on_became_primary() {
     applier.apply_queued();
     owner.role_.is_replica = owner.asks_again_ = deps.keyspace.is_replica = false;
     deps.config.edit(deps.settings.replication).primary_host.clear();  // nobody may have said so
+    deps.pause.note_role_change(false);
     log_role('M');
     static_cast<void>(apply_oom_score(deps.settings.process, false));
     cluster_primary.reset();

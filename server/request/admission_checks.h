@@ -504,6 +504,12 @@ struct ReplicationRole {
     static Status check_own_write(auto& server) {
         return server.settings.replication.consistency_voters > 0 ? check_write(server) : Status{};
     }
+    // The pause of a planned failover lets the operator or Sentinel disconnect the clients before they get an error.
+    static bool waits_out_demotion(auto& server, Flag flags) {
+        if (!server.pause.spans_demotion()) return false;
+        return has(flags, Flag::write | Flag::may_replicate) ||
+               (has(flags, Flag::readonly) && server.replicator.refusal_of_reads() != nullptr);
+    }
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
         const Flag flags = request.footprint.flags();
@@ -519,6 +525,10 @@ struct ReplicationRole {
                 if (kOrigin == Origin::client) session.parked = Parked::paused;
                 return Verdict::wait;
             }
+        }
+        if (kOrigin == Origin::client && waits_out_demotion(server, flags)) {
+            session.parked = Parked::paused;
+            return Verdict::wait;
         }
         // Also in a script that has written: finishing it could cost the majority. SITE CREATE is only `admin`.
         if (has(flags, Flag::write | Flag::admin) && (kOrigin != Origin::script || !request.script->is_replayed)) {

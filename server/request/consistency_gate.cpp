@@ -144,7 +144,9 @@ Result<Ran> ConsistencyGate::check_demand(Session& session, const Call& call, Co
     }
     if (demand.level != ConsistencyLevel::eventual) {
         // During a planned failover, a read would become UNCERTAIN. It waits for the new primary, as a write does.
-        if (server_.pause.is_held_for(Pause::Reason::failover) || server_.pause.is_held_for(Pause::Reason::shutdown)) {
+        const Pause& pause = server_.pause;
+        if (pause.is_held_for(Pause::Reason::failover) || pause.is_held_for(Pause::Reason::shutdown) ||
+            pause.spans_demotion()) {
             session.parked = Parked::paused;
             return Ran::parked;
         }

@@ -24,6 +24,7 @@ class Pause {
     void end() {
         mode_ = Mode::none;
         until_ms_ = 0;
+        spans_demotion_ = spans_demotion_ && active();
     }
     // Ends the pause if its time is over; true if it did.
     bool expire(std::int64_t now_ms) {
@@ -34,8 +35,16 @@ class Pause {
 
     // The server's own pause: writes wait.
     void hold(Reason why) { held_for_ |= static_cast<unsigned>(why); }
-    void release(Reason why) { held_for_ &= ~static_cast<unsigned>(why); }
+    void release(Reason why) {
+        held_for_ &= ~static_cast<unsigned>(why);
+        spans_demotion_ = spans_demotion_ && active();
+    }
     [[nodiscard]] bool is_held_for(Reason why) const { return (held_for_ & static_cast<unsigned>(why)) != 0; }
+
+    // The server has changed between primary and replica.
+    void note_role_change(bool is_replica) { spans_demotion_ = is_replica && active(); }
+    // The server was a primary earlier in this pause. Its clients keep waiting, instead of getting a replica's errors.
+    [[nodiscard]] bool spans_demotion() const { return spans_demotion_; }
 
     [[nodiscard]] Mode mode() const { return held_for_ == 0 ? mode_ : std::max(mode_, Mode::writes); }
     [[nodiscard]] bool active() const { return mode() != Mode::none; }
@@ -45,6 +54,7 @@ class Pause {
 
   private:
     Mode mode_ = Mode::none;
+    bool spans_demotion_ = false;
     unsigned held_for_ = 0;  // a bit for each Reason
     std::int64_t until_ms_ = 0;
 };

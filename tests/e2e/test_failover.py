@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """FAILOVER: the role goes to a replica that has every write, and comes back."""
+import contextlib
 import os
 import re
 import signal
@@ -8,10 +9,12 @@ import time
 
 import pytest
 
+import clusters
 import keel
-from group import Counters, linked, primary, replica_of, replication, syncs, together
+from group import Counters, call, linked, primary, replica_of, replication, syncs, together
 from keel import keel_only, wait_for
-from resp import Error
+from levels import voter_group
+from resp import Closed, Error
 
 pytestmark = keel_only
 
@@ -134,6 +137,94 @@ def test_a_replica_that_never_has_all(start):
         os.kill(second.pid, signal.SIGCONT)
     together(first, second)
     assert leads(first)
+
+
+def wait_until_paused(server, clients):
+    wait_for(lambda: server.info("clients")["blocked_clients"] == str(clients), what="%d paused clients" % clients)
+
+
+def replicated_pair(start, config=None):
+    old = primary(start, config)
+    new = replica_of(start, old)
+    together(old, new)
+    return old, new
+
+
+WRITES = {
+    "command": [["INCR", "n"]],
+    "pipeline": [["INCR", "n"]] * 3,
+    "transaction": [["MULTI"], ["INCR", "n"], ["EXEC"]],
+    "script": [["EVAL", "#!lua\nreturn redis.call('INCR', KEYS[1])", 1, "n"]],
+    "blocking": [["BLPOP", "list", 0]],
+}
+
+
+@pytest.mark.parametrize("way", ["FAILOVER", "voters", "REPLICAOF"])
+def test_client_pause_outlasts_the_demotion(start, way):
+    """Also for writes that arrive after the demotion. Sentinel disconnects the clients before it ends the pause."""
+    old, new = voter_group(start)[:2] if way == "voters" else replicated_pair(start)
+    with contextlib.ExitStack() as stack:
+        def send(requests):
+            client = stack.enter_context(old.client())
+            for request in requests:
+                client.send(*request)
+            return client
+        assert call(old, "CLIENT", "PAUSE", 600000, "WRITE") == "OK"
+        clients = [send(requests) for requests in WRITES.values()]
+        wait_until_paused(old, len(clients))
+        if way == "REPLICAOF":
+            assert call(new, "REPLICAOF", "NO", "ONE") == call(old, "REPLICAOF", "127.0.0.1", new.port) == "OK"
+        else:
+            assert call(old, "FAILOVER", "TO", "127.0.0.1", new.port) == "OK"
+        handed_over(old, new)
+        clients += [send(requests) for requests in WRITES.values()]
+        if way == "voters":
+            clients.append(send([["CONSISTENCY", "QUORUM", "GET", "n"]]))
+        wait_until_paused(old, len(clients))
+        assert call(old, "GET", "n") is None
+        assert call(old, "CLIENT", "KILL", "TYPE", "normal") >= len(clients)
+        for client in clients:
+            with pytest.raises((Closed, ConnectionError)):
+                while True:
+                    assert client.read() == "OK"  # to MULTI
+    assert call(old, "CLIENT", "UNPAUSE") == "OK"
+    # A later pause is that of an ordinary replica.
+    assert call(old, "CLIENT", "PAUSE", 600000, "WRITE") == "OK"
+    assert call(old, "INCR", "n").code == "READONLY"
+
+
+@pytest.mark.parametrize("ending", ["FAILOVER ABORT", "CLIENT UNPAUSE"])
+def test_requests_wait_for_both_pauses_while_the_target_has_not_replied(start, ending):
+    old, new = replicated_pair(start, {"replica-serve-stale-data": "no"})
+    with old.client() as c, old.client() as writer, old.client() as reader:
+        with keel.stopped(new):
+            assert c("CLIENT", "PAUSE", 600000, "WRITE") == "OK"
+            assert c("FAILOVER", "TO", "127.0.0.1", new.port, "TIMEOUT", 1, "FORCE") == "OK"
+            wait_for(lambda: not leads(old))
+            writer.send("INCR", "n")
+            reader.send("GET", "other")
+            wait_until_paused(old, 2)
+            if ending == "CLIENT UNPAUSE":
+                assert c("CLIENT", "UNPAUSE") == "OK"
+                wait_until_paused(old, 2)
+            assert c("FAILOVER", "ABORT") == "OK"
+        assert reader.read() is None
+        if ending == "FAILOVER ABORT":
+            wait_until_paused(old, 1)
+            assert c("CLIENT", "UNPAUSE") == "OK"
+        assert writer.read() == 1
+
+
+def test_cluster_failover_redirects_a_paused_client(start):
+    old, new = clusters.cluster(start, 1, 1)
+    with old.client() as c, old.client() as writer:
+        assert c("CLIENT", "PAUSE", 600000, "WRITE") == "OK"
+        writer.send("INCR", "n")
+        wait_until_paused(old, 1)
+        clusters.order(new, "FAILOVER")
+        wait_for(lambda: leads(new) and not leads(old), 30)
+        assert writer.read().code == "MOVED"
+        assert old.info("clients")["paused_reason"] == "client_pause"
 
 
 def test_a_replica_that_refuses(start):

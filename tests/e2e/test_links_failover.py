@@ -14,7 +14,7 @@ from sentinels import acquainted, named_by
 
 pytestmark = [keel_only, plain_only]
 SENTINEL_RULES = ("&__sentinel__:hello +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info "
-                  "+client|setname +client|kill +script|kill +failover")
+                  "+client|setname +client|kill +client|pause +client|unpause +script|kill +failover")
 SERVER = {**QUICK, "masteruser": "replica", "masterauth": "replica-secret", "shutdown-timeout": 0,
           "user": [*ADMIN_ONLY, "replica on >replica-secret +psync +replconf +ping",
                    "sentinel on >sentinel-secret " + SENTINEL_RULES]}

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Sentinel during routine operations: empty volumes, reused addresses, pre-stop hooks, and changes by hand."""
+import contextlib
 import os
 import shutil
 import signal
+import threading
 
 import pytest
 
-from group import QUICK, call, linked, replication, together
+import peers
+from group import DISCONNECTED, QUICK, call, linked, primary, replica_of, replication, together
 from keel import free_port, keel_only, stopped, wait_for
+from levels import wait_until_ready
 from resp import Closed, Error
 from sentinels import acquainted, address_of, ask, binary, fields, named_by, replaced, start_sentinel, start_servers
 
@@ -235,8 +239,9 @@ def test_a_server_with_another_password_gets_the_primarys_address(start):
 
 
 # --- Planned failovers ---
-def test_a_failover_succeeds_while_writes_are_paused(start):
-    servers = filled_group(start)
+@pytest.mark.parametrize("kind", ["keel", "redis"])
+def test_a_failover_succeeds_while_writes_are_paused(start, kind):
+    servers = filled_group(start, kind=kind)
     sentinel = monitor(start, servers, config={"sentinel down-after-milliseconds": "group 600000"})
     with servers[0].client() as writer:
         assert call(servers[0], "CLIENT", "PAUSE", 600000, "WRITE") == "OK"
@@ -249,9 +254,82 @@ def test_a_failover_succeeds_while_writes_are_paused(start):
         wait_for(lambda: replication(servers[0])["role"] == "slave", 20, what="the demotion, before the pause ends")
         with pytest.raises((Closed, ConnectionError)):
             writer.read()
+    sentinel.wait_log(r"\+switch-master", 30)
+    assert count_of(servers[0], "client|unpause") == "0"
     assert call(servers[0], "CLIENT", "UNPAUSE") == "OK"
     together(servers[1], servers[0])
     assert call(servers[1], "DBSIZE") == 100
+
+
+def write_until_disconnected(server, key, replies):
+    with contextlib.suppress(*DISCONNECTED), server.client() as c:
+        while not replies or not isinstance(replies[-1], Error):
+            replies.append(c("INCR", key))
+
+
+@pytest.mark.parametrize("server_kind, sentinel_kind, voters", [
+    ("keel", "keel", 0), ("keel", "keel", 3), ("redis-7.0", "keel", 0), ("valkey-9.1", "keel", 0),
+    ("keel", "valkey-9.1", 0)])
+def test_a_planned_failover_disconnects_writers_without_an_error(start, server_kind, sentinel_kind, voters):
+    def program(kind):
+        return None if kind == "keel" else peers.binary(kind)
+    config = {"consistency-voters": voters} if voters else {}
+    old = primary(start, config, binary=program(server_kind))
+    servers = [old] + [replica_of(start, old, config, binary=program(server_kind)) for _ in range(2)]
+    together(*servers)
+    if voters:
+        wait_until_ready(servers)
+    sentinel = start(binary=program(sentinel_kind), args=["--sentinel"], base=False, config={
+        "port": free_port(), "bind": "127.0.0.1", "sentinel monitor": "group 127.0.0.1 %d 1" % old.port})
+    acquainted([sentinel])
+    replies = {"n%d" % i: [] for i in range(5)}
+    writers = [threading.Thread(target=write_until_disconnected, args=(old, *one), daemon=True) for one in replies.items()]
+    for writer in writers:
+        writer.start()
+    wait_for(lambda: all(replies.values()))
+    wait_for(lambda: ask(sentinel, "FAILOVER", "group", "COORDINATED") == "OK", 20, 0.1)
+    new = replaced(servers, [sentinel], old)
+    wait_for(lambda: not any(writer.is_alive() for writer in writers), 30)
+    assert [some[-1] for some in replies.values() if isinstance(some[-1], Error)] == []
+    assert call(new, "MGET", *replies) == [b"%d" % some[-1] for some in replies.values()]
+    together(new, old)
+
+
+def count_of(server, command):
+    return server.info("commandstats").get("cmdstat_" + command, "calls=0").split(",")[0].removeprefix("calls=")
+
+
+def test_sentinel_ends_its_pause_when_the_primary_aborts_the_failover(start):
+    servers = filled_group(start)
+    sentinel = monitor(start, servers)
+    assert call(servers[0], "CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong") == "OK"
+    assert ask(sentinel, "FAILOVER", "group") == "OK"
+    servers[0].wait_log("FAILOVER aborted", 30)
+    wait_for(lambda: count_of(servers[0], "client|unpause") == "1", 30)
+    assert call(servers[0], "SET", "k", 1) == "OK"
+
+
+def test_sentinel_does_not_end_the_pause_of_another_client(start):
+    servers = filled_group(start)
+    sentinel = monitor(start, servers)
+    assert ask(sentinel, "DEBUG", "PUBLISH-PERIOD", 600000) == "OK"  # no hello message blocks its connection
+    assert call(servers[0], "CLIENT", "PAUSE", 600000, "WRITE") == "OK"
+    assert ask(sentinel, "FAILOVER", "group") == "OK"
+    sentinel.wait_log(r"\+switch-master", 30)
+    wait_for(lambda: count_of(servers[0], "slaveof") != "0", 20)
+    assert count_of(servers[0], "client|pause") == "2"
+    assert call(servers[0], "INFO", "clients").count(b"paused_reason:client_pause") == 1
+
+
+def test_a_planned_failover_works_for_a_user_without_client_pause(start):
+    servers = filled_group(start)
+    for server in servers:
+        assert call(server, "ACL", "SETUSER", "watcher", "on", ">secret", "&*", "+@all", "-client|pause") == "OK"
+    sentinel = monitor(start, servers, config={"sentinel auth-user": "group watcher", "sentinel auth-pass": "group secret"})
+    sentinel.wait_log(r"rejected a command that failover needs: .*client\|pause")
+    assert ask(sentinel, "FAILOVER", "group") == "OK"
+    assert replaced(servers, [sentinel], servers[0]) is servers[1]
+    assert "FAILOVER requested" in servers[0].log()
 
 
 def test_a_planned_failover_of_a_primary_that_has_just_stopped(start):

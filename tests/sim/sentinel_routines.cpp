@@ -100,10 +100,17 @@ class SentinelRoutines {
     }
 
     void planned_failover() {
+        set_.clients_killed_.clear();
         request_failover();
         await("the handover", [this] {
             if (!server(primary_).leads()) return true;
             if (!server(primary_).failover().active() && random(4) == 0) write(primary_);
+            return false;
+        });
+        await("the disconnection of the old primary's clients", [this] {
+            if (set_.clients_killed_.contains(primary_)) return true;
+            if (!server(primary_).failover().active() && !set_.is_paused_by_sentinel(primary_))
+                group_.fail(name_ + ": the clients of the old primary get READONLY");
             return false;
         });
         await_failover();

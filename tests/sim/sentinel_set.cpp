@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/number.h"
 #include "tests/sim/group.h"
 #include "tests/sim/sim_server.h"
 
@@ -67,7 +68,8 @@ std::optional<sentinel::Answer> SentinelSet::execute(const SimSentinel& sender, 
     if (server_endpoint(to.number) != to) return std::nullopt;
     const Bytes name = request[0];
     SimServer& server = group_.server(to.number);
-    if (name == "PUBLISH" && (client_paused_.contains(to.number) || server.failover().active())) return std::nullopt;
+    const bool is_paused = client_paused_.contains(to.number) || is_paused_by_sentinel(to.number);
+    if (name == "PUBLISH" && (is_paused || server.failover().active())) return std::nullopt;
     sentinel::Answer answer;
     if (in_transaction && at_maxmemory_.contains(to.number))
         answer = {true, name == "EXEC" ? "EXECABORT Transaction discarded" : "OOM command not allowed", 0, {}};
@@ -75,10 +77,29 @@ std::optional<sentinel::Answer> SentinelSet::execute(const SimSentinel& sender, 
         return std::nullopt;
     if (name == "MULTI" || name == "EXEC") in_transaction = name == "MULTI";
     if (name == "PUBLISH") publish(to.number, request[2]);
-    for (const auto& sentinel : all_) {  // CLIENT KILL
-        if (name == "CLIENT" && !answer.is_error && sentinel.get() != &sender) sentinel->disconnect(to);
-    }
+    if (name == "CLIENT" && !answer.is_error) execute_client(sender, to, request);
     return answer;
+}
+
+void SentinelSet::execute_client(const SimSentinel& sender, const Endpoint& to,
+                                 const std::vector<std::string>& request) {
+    if (request[1] == "PAUSE") {
+        const std::int64_t duration_us = parse_integer(request[2]).value_or(0) * sentinel::kMsUs;
+        pauses_[to.number] = {group_.server(to.number).run(), group_.clock().steady_us() + duration_us};
+    } else if (request[1] == "UNPAUSE") {
+        pauses_.erase(to.number);
+    } else {
+        clients_killed_.insert(to.number);
+        for (const auto& sentinel : all_) {
+            if (sentinel.get() != &sender) sentinel->disconnect(to);
+        }
+    }
+}
+
+bool SentinelSet::is_paused_by_sentinel(int server) const {
+    const auto pause = pauses_.find(server);
+    return pause != pauses_.end() && pause->second.run == group_.server(server).run() &&
+           group_.clock().steady_us() < pause->second.end_us;
 }
 
 // PUBLISH is replicated.

@@ -63,6 +63,14 @@ class SentinelSet {
         std::int64_t published_us = 0;
     };
 
+    // A Sentinel's CLIENT PAUSE WRITE.
+    struct ClientPause {
+        int run = 0;  // of the server
+        std::int64_t end_us = 0;
+    };
+
+    void execute_client(const SimSentinel& sender, const Endpoint& to, const std::vector<std::string>& request);
+    [[nodiscard]] bool is_paused_by_sentinel(int server) const;
     [[nodiscard]] std::optional<Endpoint> server_endpoint(int number) const;
     void publish(int server, const std::string& text, std::size_t depth = 0);
     sentinel::Answer execute_on_foreign(const std::vector<std::string>& request);
@@ -78,8 +86,10 @@ class SentinelSet {
     std::map<std::uint64_t, int> leaders_;  // by epoch
     std::int32_t next_port_ = 26379;
     std::optional<Foreign> foreign_;
-    std::set<int> client_paused_;  // servers under CLIENT PAUSE WRITE
-    std::set<int> at_maxmemory_;   // servers that queue no command, like Redis 7.0
+    std::map<int, ClientPause> pauses_;
+    std::set<int> clients_killed_;  // servers that have received CLIENT KILL
+    std::set<int> client_paused_;   // servers under CLIENT PAUSE WRITE
+    std::set<int> at_maxmemory_;    // servers that queue no command, like Redis 7.0
 };
 
 // Runs `count` random routine operations on a group that has converged.

@@ -222,6 +222,7 @@ std::string SimServer::info() const {
         out += fmt::format("consistency_state:{}\r\nconsistency_epoch:{}\r\n", voters.state(), voters.record().epoch);
     if (voters.active() && voters.record().voters.find(voters.record().id) != nullptr)
         out += "consistency_voter0:id=,self=1\r\n";
+    out += fmt::format("master_failover_state:{}\r\n", failover_->active() ? "waiting-for-sync" : "no-failover");
     if (loaded_us_ != 0) out += "loading:1\r\n";
     int count = 0;
     for (const auto& replica : node_->replicas().all()) {

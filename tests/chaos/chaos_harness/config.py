@@ -19,7 +19,7 @@ USERS = {
     "app": "~* +@all -@dangerous +info +role",
     "replica": "+psync +replconf +ping +sync",
     "sentinel": "&__sentinel__:hello +multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info +client|setname"
-                " +client|kill +script|kill +failover",
+                " +client|kill +client|pause +client|unpause +script|kill +failover",
 }
 # The source of an atomic slot migration authenticates as `masteruser`. Older releases do not know the subcommand.
 MIGRATION_RULES = "~* +cluster|syncslots +select +@write"
