@@ -1,5 +1,5 @@
 # What all entries of ctest_list.cmake have in common: the measurement of their CPU time, the scheduling that is derived from it
-# (costs.txt), and their labels for `tools/test` (first_stage.txt), `--area` (areas.txt) and `--part` (long_parts.txt).
+# (costs.txt), and their labels for CI's stages (first_stage.txt, not_in_ci.txt), `--area` (areas.txt) and `--part` (long_parts.txt).
 
 # add_entry(NAME COMMAND... [WORKING_DIRECTORY DIRECTORY])
 function(add_entry name)
@@ -28,8 +28,18 @@ endmacro()
 
 read_rows(area_rows areas.txt)
 read_rows(part_rows long_parts.txt)
-read_rows(first_stage_rows first_stage.txt)
 read_rows(cost_rows costs.txt)
+
+# Sets `result` to one regular expression for all shell patterns of a file.
+function(read_patterns result file)
+  read_rows(rows ${file})
+  list(JOIN rows " " rows)
+  split_row("all | | ${rows}")
+  set(${result} "${patterns}" PARENT_SCOPE)
+endfunction()
+
+read_patterns(first_stage first_stage.txt)
+read_patterns(not_in_ci not_in_ci.txt)
 
 # The arguments with which Catch2 runs the unit tests of an area. It selects files by their names, without the directory.
 function(select_unit_tests arguments area)
@@ -56,7 +66,7 @@ function(label_areas entries)
   foreach(row IN LISTS area_rows)
     split_row("${row}")
     foreach(entry IN LISTS entries)
-      string(REGEX REPLACE "^(asan|tsan|tls|threads|forkless|encrypted|newest|peer)\\." "" plain ${entry})
+      string(REGEX REPLACE "^(sanitized|asan|tsan|tls|threads|forkless|encrypted|newest|peer)\\." "" plain ${entry})
       if(plain MATCHES "${patterns}" OR (plain STREQUAL "unit" AND middle))
         set_property(TEST ${entry} APPEND PROPERTY LABELS area-${name})
       endif()
@@ -78,13 +88,9 @@ function(label_parts entries)
   endif()
 endfunction()
 
-function(label_first_stage entries)
-  foreach(row IN LISTS first_stage_rows)
-    split_row("stage-1 | | ${row}")
-    set(members ${entries})
-    list(FILTER members INCLUDE REGEX "${patterns}")
-    set_property(TEST ${members} APPEND PROPERTY LABELS ${name})
-  endforeach()
+function(label_matching entries pattern label)
+  list(FILTER entries INCLUDE REGEX "${pattern}")
+  set_property(TEST ${entries} APPEND PROPERTY LABELS ${label})
 endfunction()
 
 # Long entries start first. An entry takes a job slot for each quarter of a core that it used, up to `core_slots`, and at
@@ -120,7 +126,8 @@ endfunction()
 function(finish_entries)
   get_property(entries DIRECTORY PROPERTY TESTS)
   label_areas("${entries}")
-  label_first_stage("${entries}")
+  label_matching("${entries}" "${first_stage}" stage-1)
+  label_matching("${entries}" "${not_in_ci}" not-in-ci)
   schedule("${entries}")
   if(long)
     label_parts("${entries}")

@@ -2,22 +2,24 @@
 # build folder runs that folder's own unit tests and black-box suite.
 #
 # KEEL_TEST_MODE     quick, normal, extended or long; each includes the one before.
-#                    sanitizers is normal with KEEL_ASAN_DIR
+#                    sanitizers is normal with KEEL_SANITIZED_DIR
 # KEEL_TEST_AREA     an area of areas.txt, to which the unit tests are restricted; empty: all
 # KEEL_PYTHON        the Python that has the distribution's pytest and redis modules
 # KEEL_PEER_SERVER   a redis-server 7.0 to compare with; empty: no comparing
 # KEEL_NEWEST_PEERS  a folder that tools/newest_peers filled; tests with a peer that is not there are skipped
+# KEEL_SANITIZED_DIR the build folder of the sanitizers preset, for the black-box files of stage 1 and the fuzz corpora
 # KEEL_ASAN_DIR      the build folder of the asan preset, whose programs are run as well; empty: none
 # KEEL_TSAN_DIR      the same of the tsan preset, for what threads do
-# KEEL_FUZZ_DIR      the same for the fuzz preset
+# KEEL_FUZZ_DIR      the same for the coverage preset
 set(KEEL_TEST_MODE normal CACHE STRING "how much ctest runs: quick, normal, extended, sanitizers, long")
 set(KEEL_TEST_AREA "" CACHE STRING "the area to which the unit tests are restricted")
 set(KEEL_PYTHON /usr/bin/python3 CACHE FILEPATH "the Python with pytest and redis")
 set(KEEL_PEER_SERVER /usr/bin/redis-server CACHE FILEPATH "the redis-server 7.0 to compare with")
 set(KEEL_NEWEST_PEERS "" CACHE PATH "folder of the newest Redis and Valkey")
+set(KEEL_SANITIZED_DIR "" CACHE PATH "build folder of the sanitizers preset")
 set(KEEL_ASAN_DIR "" CACHE PATH "build folder of the asan preset")
 set(KEEL_TSAN_DIR "" CACHE PATH "build folder of the tsan preset")
-set(KEEL_FUZZ_DIR "" CACHE PATH "build folder of the fuzz preset")
+set(KEEL_FUZZ_DIR "" CACHE PATH "build folder of the coverage preset")
 
 include(ctest_entries.cmake)
 
@@ -327,22 +329,6 @@ set(e2e_newest test_namespace_feed test_settings_cluster test_settings_compariso
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection test_search_definitions)
-# Files that `tools/test --sanitizers` runs: networking, scripting, loading and replication.
-set(e2e_asan test_pipelines test_slot_migration test_addresses test_blocking test_client_command test_io_threads test_limits test_many_at_once test_migrate
-             test_links test_audit_log test_store_connector test_store_connector_writes test_backup_s3 test_verify
-             test_backup_credentials test_vector_sets test_search_server test_search_persistence test_search_aggregate test_search_model
-             test_store_connections test_protocol test_pubsub test_slow_readers test_tls test_unauthenticated test_unix_socket
-             test_busy_scripts test_script_rights test_scripts test_backing_stores test_store_columns
-             test_store_write_behind test_store_write_through test_store_write_commands test_store_fencing test_store_cluster
-             test_damaged_payloads test_loading test_old_files test_replay_failures test_rescued_aof test_snapshot_files
-             test_valkey_files test_type_conformance test_extension_replay test_redis_8_samples test_timeseries_queries
-             test_failover test_replication test_replication_data test_replication_ipv6 test_replication_links
-             test_replication_client_kill test_reserved_connections test_diverged_voters
-             test_shutdown_wait test_wait test_wait_reasons test_consistency_command test_consistency_group test_session_reads
-             test_forkless test_sliced_commands test_snapshot_model test_metrics_port test_otlp_export test_apply_queue test_stranded_clients
-             test_tier_faults test_tier_timeout test_tier_loading test_tier_persistence test_tier_capacity test_sites_storage
-             test_encryption test_encryption_faults test_sites_commands test_sites_guards test_encrypted_scratch test_request_phases
-             test_precomputed_commands test_large_writes test_cluster_fanout test_search_cluster_queries test_search_commands)
 # Files about persistence and replication, which the long form repeats with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
@@ -356,11 +342,15 @@ set(e2e_long test_cluster_large test_cluster_tool_long test_snapshot_memory test
 # Files that need a browser, and run only in the second stage.
 set(e2e_extended test_dashboard)
 function(add_e2e prefix server label)
+  if(prefix MATCHES "^(asan|sanitized)")
+    list(PREPEND pytest ${CMAKE_CURRENT_SOURCE_DIR}/sanitized)
+  endif()
   foreach(file ${e2e_files})
     get_filename_component(name ${file} NAME_WE)
+    string(REGEX REPLACE "^test_" "e2e." plain_entry ${name})
     if((prefix STREQUAL "tls.e2e" AND (name IN_LIST e2e_plain OR name MATCHES "^test_backup"))
        OR (prefix STREQUAL "tsan.e2e" AND name IN_LIST e2e_without_tsan)
-       OR (prefix STREQUAL "asan.e2e" AND NOT name IN_LIST e2e_asan AND NOT long)
+       OR (prefix STREQUAL "sanitized.e2e" AND NOT plain_entry MATCHES "${first_stage}")
        OR (name IN_LIST e2e_long AND NOT (long AND prefix STREQUAL "e2e"))
        OR (name IN_LIST e2e_extended AND NOT (extended AND prefix STREQUAL "e2e"))
        OR (prefix STREQUAL "forkless.e2e" AND NOT name IN_LIST e2e_forkless)
@@ -382,7 +372,7 @@ function(add_e2e prefix server label)
     if(prefix STREQUAL "tsan.e2e" AND name MATCHES "^test_(tier|encrypted_scratch)")
       set_property(TEST ${test} APPEND PROPERTY ENVIRONMENT KEEL_TEST_SNAPSHOT_METHOD=forkless)
     endif()
-    if(prefix MATCHES "^(asan|tsan|threads)")
+    if(prefix MATCHES "^(sanitized|asan|tsan|threads)")
       set_tests_properties(${test} PROPERTIES PROCESSORS 2)
     endif()
     if(name IN_LIST e2e_extended)
@@ -398,6 +388,10 @@ if(long)
   add_e2e(threads.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_THREADS=4")
   add_e2e(forkless.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_SNAPSHOT_METHOD=forkless")
   add_e2e(encrypted.e2e $<TARGET_FILE:keel-server> e2e "KEEL_TEST_ENCRYPTION=1")
+endif()
+if(KEEL_SANITIZED_DIR)
+  # A failed check aborts, so with handle_abort it also leaves a report. No test of stage 1 makes the server abort.
+  add_e2e(sanitized.e2e ${KEEL_SANITIZED_DIR}/keel-server "e2e;sanitized" ASAN_OPTIONS=handle_abort=2)
 endif()
 if(KEEL_ASAN_DIR)
   add_e2e(asan.e2e ${KEEL_ASAN_DIR}/keel-server "e2e;asan")
@@ -644,9 +638,10 @@ endif()
 if(long)
   add_entry(check ${PROJECT_SOURCE_DIR}/tools/test --checks)
   add_entry(checks.dead_code ${PROJECT_SOURCE_DIR}/tools/test --dead-code)
+  add_entry(checks.planted_faults ${pytest} -s test_planted_faults.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/checks)
   add_entry(analyzer.1 ${PROJECT_SOURCE_DIR}/tools/check --analyzer --half 1)
   add_entry(analyzer.2 ${PROJECT_SOURCE_DIR}/tools/check --analyzer --half 2)
-  set_tests_properties(check checks.dead_code analyzer.1 analyzer.2
+  set_tests_properties(check checks.dead_code checks.planted_faults analyzer.1 analyzer.2
                        PROPERTIES LABELS check TIMEOUT 7200 SKIP_RETURN_CODE 77 RUN_SERIAL ON)
 endif()
 
@@ -664,29 +659,28 @@ if(extended)
   endif()
 endif()
 
-# Each fuzz target runs its committed corpus. In the long form it then fuzzes, and new inputs go to the build directory.
-if(KEEL_FUZZ_DIR)
-  foreach(source ${fuzz_sources})
-    get_filename_component(name ${source} NAME_WE)
+# CI runs the committed corpus of each fuzz target. The long form fuzzes, and new inputs go to the build directory.
+foreach(source ${fuzz_sources})
+  get_filename_component(name ${source} NAME_WE)
+  set(committed ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name})
+  file(GLOB inputs CONFIGURE_DEPENDS ${committed}/*)
+  if(NOT inputs)
+    set(committed)
+    set(inputs /dev/null)  # without an input, libFuzzer would start fuzzing
+  endif()
+  if(KEEL_SANITIZED_DIR)
+    add_cpu_test(sanitized.fuzz.${name} ${KEEL_SANITIZED_DIR}/tests/${name} -verbosity=0 -timeout=120 ${inputs})
+    set_tests_properties(sanitized.fuzz.${name} PROPERTIES LABELS "fuzz;sanitized" TIMEOUT 900)
+  endif()
+  if(KEEL_FUZZ_DIR)
     set(found ${KEEL_FUZZ_DIR}/corpus/${name})
-    set(committed ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name})
-    if(NOT EXISTS ${committed})
-      set(committed)
-    endif()
-    file(GLOB inputs CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name}/*)
-    if(NOT inputs)
-      set(inputs /dev/null)  # without an input, libFuzzer would start fuzzing
-    endif()
-    set(work -timeout=120 ${inputs})
-    if(long)
-      file(MAKE_DIRECTORY ${found})
-      set(work -max_total_time=300 -timeout=10 ${found} ${committed})
-    endif()
+    file(MAKE_DIRECTORY ${found})
     add_entry(fuzz.${name} ${KEEL_FUZZ_DIR}/tests/${name} -print_final_stats=1 -verbosity=0
-             -artifact_prefix=${KEEL_FUZZ_DIR}/${name}- ${work})
+             -artifact_prefix=${KEEL_FUZZ_DIR}/${name}- -max_total_time=300 -timeout=10 ${found} ${committed})
     set_tests_properties(fuzz.${name} PROPERTIES LABELS fuzz TIMEOUT 900 PROCESSORS ${core_slots})
-  endforeach()
-elseif(long OR KEEL_TEST_MODE STREQUAL "sanitizers")
+  endif()
+endforeach()
+if(long AND NOT KEEL_FUZZ_DIR)
   add_entry(fuzz ${CMAKE_COMMAND} -E echo "clang with libFuzzer is not installed")
   set_tests_properties(fuzz PROPERTIES LABELS fuzz SKIP_REGULAR_EXPRESSION "not installed")
 endif()

@@ -356,6 +356,7 @@ install_for_first_stage() {
     use_pgbouncer
 }
 install_for_second_stage() { ensure wished "${CHECK_NEEDS[@]}" "${EXTENDED_NEEDS[@]}"; }
+install_for_sanitizers() { ensure wished "$FUZZER_NEED" "lld (faster linking) | has_program ld.lld | lld"; }
 
 # The programs that tests run with sanitizers.
 sanitized_programs() {
@@ -364,15 +365,31 @@ sanitized_programs() {
     if has_store_libraries; then echo keel-store; fi
 }
 
-# build_with_asan [TARGET...]: those programs and the fuzz targets in build/fuzz; without clang, the programs in build/asan.
+# build_with_asan [TARGET...]: those programs in build/fuzz; without clang, in build/asan.
 build_with_asan() {
     local fuzzer targets
     mapfile -t targets < <(sanitized_programs)
     if fuzzer=$(find_fuzzer); then
-        CXX=$fuzzer build fuzz -DKEEL_FUZZ_COVERAGE=OFF -- "${targets[@]}" keel_fuzz_targets "$@"
+        CXX=$fuzzer build fuzz -DKEEL_FUZZ_COVERAGE=OFF -- "${targets[@]}" "$@"
     else
         build asan -- "${targets[@]}" "$@"
     fi
+}
+
+# The sanitizer build of CI. As position-independent code, each program would have up to two million relocations
+# to apply at every start.
+build_for_sanitizer_stage() {
+    local fuzzer link_options=-no-pie
+    fuzzer=$(find_fuzzer) || return 1
+    if [ -x "$("$fuzzer" -print-prog-name=ld.lld)" ]; then link_options+=' -fuse-ld=lld'; fi
+    CXX=$fuzzer build sanitizers -DCMAKE_EXE_LINKER_FLAGS="$link_options" -- keel-server keel_fuzz_targets
+}
+
+# The programs besides the server that black-box tests start. They look for them in tools/, next to the server.
+tool_programs() {
+    printf '%s\n' keel-check-aof keel-check-rdb keel-cluster
+    if has_backup_libraries; then echo keel-backup; fi
+    if has_store_libraries; then echo keel-store; fi
 }
 
 # The statistics log of ccache has a line "# SOURCE" for each compilation, followed by the names of its counters.

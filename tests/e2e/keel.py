@@ -133,7 +133,7 @@ def tls_client(authority, certificate=None):
 
 
 REPORTS = ("ERROR: AddressSanitizer", "runtime error:", "ERROR: LeakSanitizer", "WARNING: ThreadSanitizer",
-           "BUG REPORT START")
+           "BUG REPORT START", "keel: check failed at")
 
 
 def hang_timeout(seconds):
