@@ -1,9 +1,14 @@
 # What all entries of ctest_list.cmake have in common: the measurement of their CPU time, the scheduling that is derived from it
-# (costs.txt), and their labels for CI's stages (first_stage.txt, not_in_ci.txt), `--area` (areas.txt) and `--part` (long_parts.txt).
+# (costs.txt), and their labels for CI's stages (first_stage.txt, not_in_ci.txt) and for `--area` (areas.txt).
 
 # add_entry(NAME COMMAND... [WORKING_DIRECTORY DIRECTORY])
 function(add_entry name)
   add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/measure ${PROJECT_BINARY_DIR}/Testing/cpu/${name} ${ARGN})
+endfunction()
+
+# Entries without a long form. The long tests do not repeat them, even if a pattern of long_parts.txt matches.
+function(same_as_ci)
+  set_property(DIRECTORY APPEND PROPERTY same_as_ci ${ARGN})
 endfunction()
 
 function(read_rows rows file)
@@ -27,7 +32,6 @@ macro(split_row row)
 endmacro()
 
 read_rows(area_rows areas.txt)
-read_rows(part_rows long_parts.txt)
 read_rows(cost_rows costs.txt)
 
 # Sets `result` to one regular expression for all shell patterns of a file.
@@ -66,26 +70,12 @@ function(label_areas entries)
   foreach(row IN LISTS area_rows)
     split_row("${row}")
     foreach(entry IN LISTS entries)
-      string(REGEX REPLACE "^(sanitized|asan|tsan|tls|threads|forkless|encrypted|newest|peer)\\." "" plain ${entry})
+      string(REGEX REPLACE "^(sanitized|asan|tsan|tls|newest|peer)\\." "" plain ${entry})
       if(plain MATCHES "${patterns}" OR (plain STREQUAL "unit" AND middle))
         set_property(TEST ${entry} APPEND PROPERTY LABELS area-${name})
       endif()
     endforeach()
   endforeach()
-endfunction()
-
-# An entry belongs to the first part that matches.
-function(label_parts entries)
-  foreach(row IN LISTS part_rows)
-    split_row("${row}")
-    set(members ${entries})
-    list(FILTER members INCLUDE REGEX "${patterns}")
-    list(FILTER entries EXCLUDE REGEX "${patterns}")
-    set_property(TEST ${members} APPEND PROPERTY LABELS part-${name})
-  endforeach()
-  if(entries)
-    message(FATAL_ERROR "tests/long_parts.txt has no part for ${entries}")
-  endif()
 endfunction()
 
 function(label_matching entries pattern label)
@@ -129,7 +119,6 @@ function(finish_entries)
   label_matching("${entries}" "${first_stage}" stage-1)
   label_matching("${entries}" "${not_in_ci}" not-in-ci)
   schedule("${entries}")
-  if(long)
-    label_parts("${entries}")
-  endif()
+  get_property(repeated DIRECTORY PROPERTY same_as_ci)
+  set_property(TEST ${repeated} APPEND PROPERTY LABELS same-as-ci)
 endfunction()

@@ -325,21 +325,27 @@ explain_unknown() {   # required|wished MISSING...
 # For compilers, which otherwise spend much of their time on page faults.
 with_huge_pages() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864 "$@"; }
 
-# build PRESET [cmake -D options] [-- targets]: configures when something changed and builds, showing ninja's progress.
-build() {
-    local preset=$1 options=() targets=() compiler log=$KEEL_ROOT/build/$1.configure.log
-    shift
-    while [ $# -gt 0 ] && [ "$1" != -- ]; do options+=("$1"); shift; done
-    [ $# -eq 0 ] || { shift; targets=(--target "$@"); }
+# configure PRESET [cmake -D options]
+configure() {
+    local preset=$1 options=("${@:2}") compiler log=$KEEL_ROOT/build/$1.configure.log
     compiler=$(find_compiler) || die "no C++ compiler of GCC 12 or later was found (CXX=${CXX:-unset})."
     # Only a new folder is told its compiler: telling an old one makes CMake start over.
     [ -e "$KEEL_ROOT/build/$preset/CMakeCache.txt" ] || options+=(-DCMAKE_CXX_COMPILER="$compiler")
+    (cd "$KEEL_ROOT" && cmake --preset "$preset" "${options[@]}") >"$log" 2>&1 ||
+        { cat "$log"; die "configuring the $preset preset failed; the reason stands above."; }
+}
+
+# build PRESET [cmake -D options] [-- targets]: configures when something changed and builds, showing ninja's progress.
+build() {
+    local preset=$1 options=() targets=()
+    shift
+    while [ $# -gt 0 ] && [ "$1" != -- ]; do options+=("$1"); shift; done
+    [ $# -eq 0 ] || { shift; targets=(--target "$@"); }
     say "building: $preset ($KEEL_JOBS jobs; CMake's words are in build/$preset.configure.log)"
     rm -f "$KEEL_ROOT/build/$preset/ccache.log"
-    ( cd "$KEEL_ROOT"
-      cmake --preset "$preset" "${options[@]}" >"$log" 2>&1 || { cat "$log"; exit 1; }
-      with_huge_pages cmake --build "build/$preset" -j "$KEEL_JOBS" "${targets[@]}"
-    ) || die "building the $preset preset failed; the reason stands above."
+    configure "$preset" "${options[@]}"
+    with_huge_pages cmake --build "$KEEL_ROOT/build/$preset" -j "$KEEL_JOBS" "${targets[@]}" ||
+        die "building the $preset preset failed; the reason stands above."
     report_cache_hits "$KEEL_ROOT/build/$preset/ccache.log"
 }
 
@@ -357,24 +363,6 @@ install_for_first_stage() {
 }
 install_for_second_stage() { ensure wished "${CHECK_NEEDS[@]}" "${EXTENDED_NEEDS[@]}"; }
 install_for_sanitizers() { ensure wished "$FUZZER_NEED" "lld (faster linking) | has_program ld.lld | lld"; }
-
-# The programs that tests run with sanitizers.
-sanitized_programs() {
-    printf '%s\n' keel-server keel_unit_tests keel-check-aof keel-check-rdb
-    if has_backup_libraries; then echo keel-backup; fi
-    if has_store_libraries; then echo keel-store; fi
-}
-
-# build_with_asan [TARGET...]: those programs in build/fuzz; without clang, in build/asan.
-build_with_asan() {
-    local fuzzer targets
-    mapfile -t targets < <(sanitized_programs)
-    if fuzzer=$(find_fuzzer); then
-        CXX=$fuzzer build fuzz -DKEEL_FUZZ_COVERAGE=OFF -- "${targets[@]}" "$@"
-    else
-        build asan -- "${targets[@]}" "$@"
-    fi
-}
 
 # The sanitizer build of CI. As position-independent code, each program would have up to two million relocations
 # to apply at every start.

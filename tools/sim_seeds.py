@@ -21,6 +21,8 @@ def list_simulations(build: Path, pattern: str) -> dict[str, list[str]]:
     found = {}
     for test in json.loads(listing)["tests"]:
         command = test.get("command", [])
+        if command[-2:] == ["--from", "@SEED@"]:  # the long form
+            del command[-2:]
         if re.search(pattern, test["name"]) and "--seeds" in command and not {"--without", "--from"} & set(command):
             at = command.index("--seeds")
             found[test["name"]] = command[command.index("nice"):at] + command[at + 2:]

@@ -35,6 +35,12 @@ def chaos(command):
 
 
 @pytest.fixture
+def drawn_seeds():
+    """drawn_seeds(count): consecutive seeds from KEEL_SEED, which cover the topologies evenly."""
+    return lambda count: f"{keel.SEED}-{keel.SEED + count - 1}"
+
+
+@pytest.fixture
 def older_server():
     """The server of a released commit. KEEL_SERVER_<commit> saves building it."""
     def build(commit):

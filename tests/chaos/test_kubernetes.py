@@ -24,9 +24,9 @@ def test_short(chaos, name):
     assert status == 0, output.splitlines()[-1]
 
 
-@pytest.mark.parametrize("name, seeds, parallel", [("voters", "1-16", 4), ("cluster", "8-15", 2)])
-def test_long(chaos, name, seeds, parallel):
-    status, output = chaos("--kubernetes", DIRECTORY / name, "--seeds", seeds, "--steps", 7, "--parallel", parallel)
+@pytest.mark.parametrize("name, parallel", [("voters", 4), ("cluster", 2)])
+def test_long(chaos, drawn_seeds, name, parallel):
+    status, output = chaos("--kubernetes", DIRECTORY / name, "--seeds", drawn_seeds(parallel), "--steps", 7, "--parallel", parallel)
     assert status == 0, output.splitlines()[-1]
 
 

@@ -12,7 +12,7 @@ from chaos_harness.plan import make_migration_plan, make_plan
 from chaos_harness.run import promise_after
 from chaos_harness.timing import VALUES
 from chaos_harness.violation import Violation
-from test_seeds import MIGRATION_SEEDS, MIGRATION_STEPS
+from test_seeds import MIGRATION_STEPS
 
 
 def write(kind, write_id="a", acknowledged=True, **more):
@@ -141,8 +141,8 @@ def test_timing_settings_vary_independently(topology):
         assert len({(first in changed, second in changed) for changed in changes}) == 4
 
 
-def test_the_long_migration_run_has_a_hundred_migrations_and_every_action():
-    plans = [make_migration_plan(seed, {}, [], MIGRATION_STEPS, consistency=False) for seed in MIGRATION_SEEDS]
+def test_eight_seeds_of_the_long_migration_run_have_a_hundred_migrations_and_every_action():
+    plans = [make_migration_plan(seed, {}, [], MIGRATION_STEPS, consistency=False) for seed in range(1, 9)]
     assert sum(len(plan.actions) for plan in plans) >= 100
     for topology in "cluster", "cluster-voters":
         selected = [plan for plan in plans if plan.options.topology == topology]

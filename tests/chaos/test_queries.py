@@ -13,8 +13,8 @@ def test_short(chaos):
     assert chaos(*SMALL_CLUSTER, "--actions", "failover_in_reshard,migrate_slots")[0] == 0
 
 
-def test_long(chaos):
-    assert chaos("--queries", "--seeds", "1-12", "--steps", 9, "--parallel", 3)[0] == 0
+def test_long(chaos, drawn_seeds):
+    assert chaos("--queries", "--seeds", drawn_seeds(6), "--steps", 9, "--parallel", 3)[0] == 0
 
 
 @pytest.mark.parametrize("action, check, detail", [

@@ -8,7 +8,7 @@ from keel import npm_package
 
 SHORT_SEEDS = "1,2,3,4,10"  # one per topology
 SHORT_CONSISTENCY_SEEDS = "1,22,73"  # a power loss without and with Sentinel; resharding with lease reads
-MIGRATION_SEEDS, MIGRATION_STEPS = range(1, 9), 15
+MIGRATION_STEPS = 15
 
 
 @pytest.fixture
@@ -23,28 +23,28 @@ def test_short(passes):
     passes("--steps", 2, "--seeds", SHORT_SEEDS)
 
 
-def test_long(passes):
-    passes("--seeds", "1-100", "--parallel", 10)
+def test_long(passes, drawn_seeds):
+    passes("--seeds", drawn_seeds(30), "--parallel", 10)
 
 
-def test_tier(passes):
-    passes("--set=tier=disk", "--seeds", "101-120")
+def test_tier(passes, drawn_seeds):
+    passes("--set=tier=disk", "--seeds", drawn_seeds(10))
 
 
 def test_consistency_short(passes):
     passes("--consistency", "--steps", 1, "--set=consistency-election-timeout=1000", "--seeds", SHORT_CONSISTENCY_SEEDS)
 
 
-def test_consistency_long(passes):
-    passes("--consistency", "--seeds", "1-100", "--parallel", 10)
+def test_consistency_long(passes, drawn_seeds):
+    passes("--consistency", "--seeds", drawn_seeds(100), "--parallel", 10)
 
 
-def test_migrations(passes):
-    passes("--migrations", "--steps", MIGRATION_STEPS, "--seeds", ",".join(map(str, MIGRATION_SEEDS)), "--parallel", 2)
+def test_migrations(passes, drawn_seeds):
+    passes("--migrations", "--steps", MIGRATION_STEPS, "--seeds", drawn_seeds(4), "--parallel", 2)
 
 
-def test_namespaces(passes):
-    passes("--namespaces", "--steps", 8, "--seeds", "1-8", "--parallel", 2)
+def test_namespaces(passes, drawn_seeds):
+    passes("--namespaces", "--steps", 8, "--seeds", drawn_seeds(4), "--parallel", 2)
 
 
 def test_upgrade(passes, older_server):

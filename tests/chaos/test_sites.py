@@ -20,8 +20,8 @@ def test_short(chaos):
     assert chaos(*SMALL_GROUP, "--set=journal=disk", "--actions", "spill_journals")[0] == 0
 
 
-def test_long(chaos):
-    assert chaos("--sites", "--seeds", "1-12", "--steps", 8, "--parallel", 3)[0] == 0
+def test_long(chaos, drawn_seeds):
+    assert chaos("--sites", "--seeds", drawn_seeds(6), "--steps", 8, "--parallel", 3)[0] == 0
 
 
 @pytest.mark.parametrize("action, check", [

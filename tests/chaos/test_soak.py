@@ -16,7 +16,7 @@ def soak(*arguments):
 
 
 def test_long():
-    assert soak() == 0
+    assert soak("--seed", str(keel.SEED)) == 0
 
 
 def test_controls():

@@ -160,7 +160,7 @@ def main():
     peer = name_of(arguments.peer)
     if peer is None:
         print("skipped: there is no server to compare with at " + arguments.peer)
-        return 2
+        return 77
     judge_by(peer)
     if peer not in EVERY:
         print("%s is another version than %s: differences are reported, and fail nothing" % (peer, ", ".join(EVERY)))
