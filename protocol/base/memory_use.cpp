@@ -29,9 +29,14 @@ extern "C" std::size_t __sanitizer_get_current_allocated_bytes();  // GCC comes 
 //                       region, and its record of 128 bytes would weigh 3 percent of it; of 32 pages it is lost in the sum
 //     dirty_decay_ms    unused pages go back after about a second, not ten: a client's large buffers are used again at
 //                       once or not at all
+//     lg_extent_max_active_fit
+//                       free pages are reused for an allocation of any size. By default, jemalloc does not split a free
+//                       extent that is more than 64 times as large. Freed output chunks merge into such extents, so each
+//                       new chunk would take fresh pages, faster than the old ones are returned
 extern "C" {
 extern const char* malloc_conf;
-const char* malloc_conf = "slab_sizes:4096-4096:32|8192-8192:32,dirty_decay_ms:1000,muzzy_decay_ms:0";
+const char* malloc_conf =
+    "slab_sizes:4096-4096:32|8192-8192:32,dirty_decay_ms:1000,muzzy_decay_ms:0,lg_extent_max_active_fit:63";
 }
 #endif
 
