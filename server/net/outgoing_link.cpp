@@ -194,6 +194,7 @@ void OutgoingLink::Socket::write() {
     if (tls) return write_sealed();
     if (out.empty()) return;
     writing = true;
+    poller.request_poll();
     socket.async_write_some(asio::buffer(out.data() + out_at, out.size() - out_at),
                             guarded([](Socket& self, const Code& code, std::size_t bytes) {
                                 self.writing = false;
@@ -207,6 +208,7 @@ void OutgoingLink::Socket::write() {
 
 void OutgoingLink::Socket::read() {
     if (state != State::open || reading || in.size() >= most_received) return;
+    poller.request_poll();
     if (tls) return read_sealed();
     reading = true;
     const std::span<char> room = in.room();

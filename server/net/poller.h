@@ -46,6 +46,8 @@ class Poller {
     void poll_nested();
     // From a handler: ends the current poll(), so that clients are served before more handlers run.
     void yield();
+    // Call this after starting an Asio operation. It may complete at once, and then no descriptor reports its handler.
+    void request_poll() { may_have_more_ = true; }
     [[nodiscard]] bool may_have_more() const { return may_have_more_; }
 
   private:

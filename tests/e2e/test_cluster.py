@@ -10,8 +10,8 @@ import time
 
 import pytest
 
-from clusters import agreed, ask, cluster, id_of, order, ranges, start_node, view
-from keel import keel_only, wait_for
+from clusters import agreed, ask, cluster, cluster_info, id_of, order, ranges, start_node, view
+from keel import keel_only, stopped, wait_for
 from resp import Client, Error, Push
 
 B, FOO = 3300, 12182
@@ -318,6 +318,20 @@ def test_a_burst_of_large_messages_arrives(nodes, c, size):
         texts = [b"%d" % i * size for i in range(10)]
         c.pipeline(["PUBLISH", "large", text] for text in texts)
         assert [subscriber.read()[2] for _ in texts] == texts
+
+
+@keel_only
+def test_a_link_sends_its_queue_without_further_events(start, time_limit):
+    """The sender gets no request while 160 MB drain. At one window of 256 KB for each tick, they would take a minute."""
+    sender, receiver = cluster(start, 2, config={"cluster-node-timeout": 60_000, "cluster-link-sendbuf-limit": "200mb"})
+    count, size = 16_000, 10_000
+    with sender.client() as c:
+        with stopped(receiver):
+            for _ in range(count // 100):
+                assert c.pipeline([["PUBLISH", "burst", "x" * size]] * 100) == [0] * 100
+        began = time.monotonic()
+        wait_for(lambda: cluster_info(receiver).get("cluster_stats_messages_publish_received") == str(count), what="all messages")
+        time_limit(time.monotonic() - began, 2, "160 MB over the cluster bus")
 
 
 def test_sharded_channels_have_a_slot(nodes, c):
