@@ -110,6 +110,9 @@ void add_debug(Rows& rows) {
                            "disables the watchdog."));
     rows.push_back(integer("slice-delay", debug<&Debug::slice_delay_us>, {0, kMaxInt}, ParameterFlag::hidden,
                            "For tests: microseconds between the steps of a forkless snapshot or a sliced command."));
+    rows.push_back(integer("iteration-budget", debug<&Debug::iteration_budget_us>, {0, kMaxInt}, ParameterFlag::hidden,
+                           "For tests: microseconds of commands after which the event loop postpones further requests. "
+                           "With 0, it runs one at a time."));
     rows.push_back(yes_no("enable-debug-assert", debug<&Debug::enable_assert>,
                           {ParameterFlag::ignored, ParameterFlag::hidden, ParameterFlag::immutable},
                           "Assertions are selected at build time."));

@@ -541,6 +541,7 @@ Status Server::rename_commands() {
 }
 
 void Server::reset_statistics() {
+    clients.budget().prepare_for_reset();
     stats.reset();
     tracer->reset_counters();
     keyspace.counters = {};

@@ -46,6 +46,7 @@ struct Latency {
 struct Debug {
     std::int32_t watchdog_period_ms = 0;
     std::int32_t slice_delay_us = 0;
+    std::int32_t iteration_budget_us = 500;
     bool enable_assert = false;
     bool exit_on_panic = false;
     std::string context;

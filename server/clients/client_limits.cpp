@@ -177,7 +177,8 @@ void ClientLimits::cron(std::int64_t now_ms) {
             deps_.sessions.close(session);
             continue;
         }
-        const bool waits_for_us = (session.parked != Parked::no && session.parked != Parked::output) || connection.held;
+        const bool waits_for_us = (session.parked != Parked::no && session.parked != Parked::output) ||
+                                  connection.held || connection.resumed || connection.rereads;
         const bool may_idle =
             session.client_class == ClientClass::normal && !waits_for_us && !session.subscribed() && !session.monitor;
         if (idle_limit_ms > 0 && may_idle && now_ms - session.last_used_ms > idle_limit_ms) {

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 
+#include "conf/settings/observation.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "protocol/base/clock.h"
 #include "server/metrics/cycle_clock.h"
@@ -23,7 +24,7 @@ ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView&
       stats_(stats),
       clock_(clock),
       lazy_free_(lazy_free),
-      budget_(stats),
+      budget_(stats, settings.debug.iteration_budget_us),
       sockets_(poller.epoll_descriptor(), settings, stats, clock),
       limits_({*this, by_id_, settings, stats, clock}),
       held_({*this, by_id_, write_queue_, stats, clock, tracer, [this] { completions_.finish_all(); },
@@ -134,9 +135,15 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     offload_.submit_receives();
     if (returned > 0) completions_.run_received();
 
+    // New input must not use the budget of the queue, whose first connection then always makes progress.
+    if (!queued.empty()) batch_.run();
     budget_.refill();
     std::size_t served = 0;
-    for (; served < queued.size() && !budget_.spent(); ++served) reader_.serve_queued(*queued[served]);
+    for (; served < queued.size(); ++served) {
+        if (queued[served]->resumed) batch_.run();  // it would lose its place if it were postponed again
+        if (budget_.spent()) break;
+        reader_.serve_queued(*queued[served]);
+    }
     offload_.submit_receives();
     batch_.run();
     run_queue_.end_turn(served);

@@ -107,7 +107,7 @@ class ClientSet final : public Sessions {
     static constexpr std::size_t kOutputUncounted = ClientLimits::kOutputUncounted;
     void check_output(Session& session) { limits_.check_output(session); }
     void check_input(Session& session) { limits_.check_input(session, 0); }
-    [[nodiscard]] const TurnBudget& budget() const { return budget_; }
+    [[nodiscard]] TurnBudget& budget() { return budget_; }
     void evict_clients() { limits_.evict_clients(); }
     [[nodiscard]] std::size_t memory_bytes() const { return limits_.memory_bytes(); }
     [[nodiscard]] OversizedRequests& oversized() { return limits_.oversized(); }

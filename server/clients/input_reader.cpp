@@ -93,6 +93,7 @@ void InputReader::serve_queued(Connection& connection) {
     const bool resumes = std::exchange(connection.resumed, false);
     const bool rereads = std::exchange(connection.rereads, false);
     if (resumes) {
+        connection.last_used_ms = deps_.budget.now_ms();  // for `timeout`: its requests may have no replies
         deps_.batch.run_pending_input(connection);
         if (connection.ended) deps_.write_queue.add(connection);
     }
@@ -182,6 +183,7 @@ void InputReader::read_shared(Connection& connection) {
         if (has_ahead()) return read_pending(connection);  // the buffer holds reads of other clients
         deps_.batch.run();
         shared_used_ = 0;
+        if (connection.resumed) return deps_.run_queue.read_again(connection);  // the batch has postponed its requests
     }
     char* const to = shared_.data() + shared_used_;
     std::size_t got = 0;
@@ -240,14 +242,16 @@ bool InputReader::handle_result(Connection& connection, ssize_t result, int fail
         if ((result < 0 && !connection.has_postponed_requests()) || waits) {
             // Requests that were read before the connection broke still run: the client may not need the replies.
             if (!deps_.batch.is_running() && connection.input.empty()) deps_.batch.run();
-            deps_.sessions.close(connection);
-        } else {
-            connection.ended = true;
-            deps_.write_queue.add(connection);  // the writer closes it once it has nothing left to do
-            if (!deps_.batch.is_running() && connection.input.empty()) {
-                deps_.batch.run();  // usually that is now, so that later requests do not count it (INFO, PUBLISH)
-                if (has_nothing_left(connection)) deps_.sessions.close(connection);
+            if (waits || !connection.has_postponed_requests()) {
+                deps_.sessions.close(connection);
+                return false;
             }
+        }
+        connection.ended = true;
+        deps_.write_queue.add(connection);  // the writer closes it once it has nothing left to do
+        if (!deps_.batch.is_running() && connection.input.empty()) {
+            deps_.batch.run();  // usually that is now, so that later requests do not count it (INFO, PUBLISH)
+            if (has_nothing_left(connection)) deps_.sessions.close(connection);
         }
         return false;
     }

@@ -229,6 +229,8 @@ template <TraceMode kMode>
         Session& session = *connection;
         if (session.closing || session.close_after_reply) continue;
         running_item_ = &item;
+        if (deps_.budget.is_out_of_time()) [[unlikely]]
+            return postpone(running_index());
         running_ = connection;
         const Ran ran = execute_request<kMode>(deps_.dispatcher, session, item.call);
         running_ = nullptr;
@@ -246,8 +248,6 @@ template <TraceMode kMode>
         }
         deps_.limits.note_reply(*connection);
         take_back(*connection, running_index() + 1);
-        const bool is_sliced = session.parked == Parked::blocked && session.is_slicing;
-        if ((session.parked == Parked::output || is_sliced) && deps_.budget.spent()) postpone(running_index() + 1);
         // The client shut down its sending side before the command ran, so no event will report its disconnection.
         if (session.parked == Parked::blocked && session.ended && !session.is_slicing) deps_.sessions.close(session);
     }
@@ -316,14 +316,21 @@ void RequestBatch::take_back(Connection& connection, std::size_t from) {
     deps_.limits.note_input(connection);
 }
 
-// Large replies have used up the budget: the rest of the batch waits for the next iteration.
-void RequestBatch::postpone(std::size_t from) {
+// The time is up: the rest of the batch returns to the pending input. A connection that was interrupted is parked, which
+// also ends its parsing. The writer resumes it, so it is queued behind those that have only shared its batch.
+[[gnu::noinline]] void RequestBatch::postpone(std::size_t from) {
+    const Connection* const last_served = from == 0 ? nullptr : items_[from - 1].connection;
     for (std::size_t i = from; i < items_.size(); ++i) {
         Connection* connection = items_[i].connection;
         if (connection == nullptr) continue;
-        if (connection->parked == Parked::no) connection->parked = Parked::output;
         take_back(*connection, i);
-        deps_.write_queue.add(*connection);  // the writer resumes it
+        if (connection->parked != Parked::no) continue;
+        if (connection == last_served || connection == parsing_) {
+            connection->parked = Parked::output;
+            deps_.write_queue.add(*connection);
+        } else {
+            deps_.run_queue.wake(*connection);
+        }
     }
 }
 

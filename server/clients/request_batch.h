@@ -11,6 +11,8 @@
 //      has sent.
 //   2. Arguments are views into the input. The caller keeps those bytes unchanged until the batch is empty.
 //   3. The batch holds no request of a closed connection (remove).
+//   4. No request starts when the TurnBudget is out of time. So after run(), any connection of the batch may have
+//      postponed requests, which must run before its further input.
 #pragma once
 
 #include <absl/functional/function_ref.h>

@@ -5,11 +5,11 @@
 // Invariants:
 //   1. An iteration is short, whatever clients request. One connection produces and writes about kConnectionBytes of
 //      output in it, and at most kReadBytes of its pending input are executed.
-//   2. All connections together get kExecuteNs of execution (or kInputBytes of requests): first those with new input,
-//      then as much again for those in the RunQueue. They get kOutputBytes of writing; short replies are exempt.
+//   2. All connections together get `iteration-budget` of execution (or kInputBytes of requests): first those with new
+//      input, then as much again for those in the RunQueue. They get kOutputBytes of writing; short replies are exempt.
 //      The remaining work continues in the next iteration, which does not sleep.
-//   3. The budget is checked between connections, against counters that are kept anyway. A command is never
-//      interrupted, so a reply of many megabytes is produced in one iteration.
+//   3. The time is checked before every request, and the input before every connection, against counters that are kept
+//      anyway. A command is never interrupted, so a reply of many megabytes is produced in one iteration.
 #pragma once
 
 #include <algorithm>
@@ -28,27 +28,32 @@ class TurnBudget {
     static constexpr std::uint64_t kOutputBytes = 4 * 1024 * 1024;
     static constexpr std::size_t kShortReplyBytes = 16 * 1024;
 
-    explicit TurnBudget(const Stats& stats) : stats_(stats) {}
+    // `execute_us` is the setting `iteration-budget`, and may change.
+    TurnBudget(const Stats& stats, const std::int32_t& execute_us) : stats_(stats), execute_us_(execute_us) {}
 
     // The wall time at which the iteration began.
     [[nodiscard]] std::int64_t now_ms() const { return now_ms_; }
     void set_now(std::int64_t now_ms) { now_ms_ = now_ms; }
 
     void refill() {
-        execute_ns_end_ = stats_.loop.execute_ns + kExecuteNs;
+        execute_ns_end_ = stats_.loop.execute_ns + static_cast<std::uint64_t>(execute_us_) * 1000 + 1;
         bytes_in_end_ = stats_.bytes_in + kInputBytes;
     }
     // Accounts for time that was spent outside of commands.
     void charge(std::uint64_t ns) { execute_ns_end_ -= std::min(execute_ns_end_, ns); }
-    [[nodiscard]] bool spent() const {
-        return stats_.loop.execute_ns >= execute_ns_end_ || stats_.bytes_in >= bytes_in_end_;
+    // Call this before the statistics are reset, which would otherwise extend the budget by all that they had counted.
+    void prepare_for_reset() {
+        charge(stats_.loop.execute_ns);
+        bytes_in_end_ -= std::min(bytes_in_end_, stats_.bytes_in);
     }
+    [[nodiscard]] bool is_out_of_time() const { return stats_.loop.execute_ns >= execute_ns_end_; }
+    [[nodiscard]] bool spent() const { return is_out_of_time() || stats_.bytes_in >= bytes_in_end_; }
 
   private:
-    static constexpr std::uint64_t kExecuteNs = 500'000;
     static constexpr std::uint64_t kInputBytes = 1024 * 1024;
 
     const Stats& stats_;
+    const std::int32_t& execute_us_;
     std::uint64_t execute_ns_end_ = 0;
     std::uint64_t bytes_in_end_ = 0;
     std::int64_t now_ms_ = 0;

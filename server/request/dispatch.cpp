@@ -212,7 +212,10 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     if (server_.after_command.drain(&call, db)) [[unlikely]] {
         const std::uint64_t ended = lap_;
         begin_laps();  // telling others is not the next command's
-        if (depth_ == 0 && !replaying_) traces_.on_effects(running_session_, ended);
+        if (depth_ == 0 && !replaying_) {
+            server_.clients.budget().charge(CycleClock::ns(lap_ - ended));
+            traces_.on_effects(running_session_, ended);
+        }
     }
     if (server_.keyspace.changes.has_records()) [[unlikely]]
         report_key_changes();

@@ -46,7 +46,7 @@ enum class Parked : std::uint8_t {
     room,      // its next request takes memory, which eviction is about to free
     blocked,   // a blocking command waits for keys, or MIGRATE for its target
     deferred,  // its next request would modify a key that MIGRATE, a snapshot or a sliced command needs
-    output,    // it has much to read before more is done for it
+    output,    // it has much output to read, or has used up the time of this iteration
 };
 
 // The request or transaction that ASKING applies to. The current one keeps it for the commands of its scripts.

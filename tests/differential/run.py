@@ -5,6 +5,7 @@
     run.py --server BINARY [--peer BINARY] [--replies 120000] [--seed N] [--family NAME ...]
     run.py --server BINARY --tier disk       every value of keel is cold after every command; also: compress
     run.py --server BINARY --site            keel is one active-active site, and all keys are shared
+    run.py --server BINARY --interrupted     keel interrupts every pipeline after each command
     run.py --replay FILE --server BINARY     the commands of a replay file again, replies side by side
     run.py --replay DIRECTORY --server BINARY    the same for each of its files, as for regressions/
     run.py --self-test                       redis-server against itself: no difference; then against servers that lie: found
@@ -153,6 +154,7 @@ def main():
     mode = p.add_mutually_exclusive_group()
     mode.add_argument("--tier", choices=["compress", "disk"])
     mode.add_argument("--site", action="store_true")
+    mode.add_argument("--interrupted", action="store_true")
     p.add_argument("--replay")
     p.add_argument("--self-test", action="store_true")
     arguments = p.parse_args()
@@ -174,7 +176,8 @@ def main():
             arguments.family = arguments.family or SITE_FAMILIES
             servers = site_and_peer(arguments.server, arguments.peer)
         else:
-            servers = [Process(arguments.server, tier_options(arguments.tier)), Process(arguments.peer)]
+            options = ["--iteration-budget", "0"] if arguments.interrupted else tier_options(arguments.tier)
+            servers = [Process(arguments.server, options), Process(arguments.peer)]
         if arguments.replay:
             wrong = sum(replay(path, *servers) for path in replay_files(arguments.replay))
             return 0 if not wrong else 1 if peer in EVERY else 77

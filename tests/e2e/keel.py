@@ -4,7 +4,7 @@
 With KEEL_TEST_TLS set, servers listen for TLS only, and Server.client() speaks it. With KEEL_TEST_THREADS=N, N I/O threads
 take every single request. KEEL_TEST_SNAPSHOT_METHOD sets `snapshot-method` for servers whose test does not set it.
 With KEEL_TEST_TIER=disk or compress, every value is cold after every command. With KEEL_TEST_ENCRYPTION, all servers have
-the same `encryption-key-file`.
+the same `encryption-key-file`. KEEL_TEST_BUDGET=0 interrupts every pipeline after each command, as a loaded machine may.
 
 The program comes from the environment: KEEL_SERVER, else the newest build/*/keel-server. It may be redis-server 7.0
 as well: most facts here are facts about Redis, and running the suite against it shows that they are
@@ -218,6 +218,8 @@ class Server:
             directives["crash-memcheck-enabled"] = "no"
         if os.environ.get("KEEL_TEST_THREADS") and base and self.binary == BINARY:
             directives.update({"io-threads": os.environ["KEEL_TEST_THREADS"], "io-threads-always-active": "yes"})
+        if "KEEL_TEST_BUDGET" in os.environ and base and self.binary == BINARY:
+            directives["iteration-budget"] = os.environ["KEEL_TEST_BUDGET"]
         if SNAPSHOT_METHOD and base and self.binary == BINARY:
             directives["snapshot-method"] = SNAPSHOT_METHOD
         if TIER and base and self.binary == BINARY:

@@ -9,7 +9,8 @@ Valgrind's callgrind counts, so that neither the machine's speed nor its load ma
 features do: the baseline names them. Where they differ, the commit before is built and measured instead.
 
 It also compares a SET of a primary that has two replicas with one of a primary that has voters: again 3 % at most.
-Periodic work is paused in every measurement.
+Periodic work is paused in every measurement. The time budget of an event-loop iteration is lifted: under callgrind it
+would interrupt pipelines that take microseconds on a real processor, at points that depend on the machine's load.
 """
 import argparse
 import json
@@ -99,6 +100,7 @@ class CountedServer(Server):
         self.wait_until_ready()
         stack.enter_context(self.socket)
         self.file = stack.enter_context(self.socket.makefile("rb"))
+        self.ask("CONFIG", "SET", "iteration-budget", 60_000_000)  # refused by commits that never interrupt a pipeline
 
     def is_ready(self) -> bool:
         """Sends no command, so that the server has seen only the measured connection and its requests."""

@@ -13,8 +13,7 @@ using namespace keel;
 TEST_CASE("clients: requests that were read run, though their client breaks the connection in the same turn") {
     WholeServer keel;
     const int client = keel.connect();
-    std::string pings;  // as much as one read takes, so that the next turn reads from it unasked
-    while (pings.size() < 32 * 1024 - 6) pings += "PING\r\n";
+    std::string pings = "PING\r\n";  // padded to the size of one read, so that the next iteration reads again
     pings.insert(0, 32 * 1024 - pings.size(), ' ');
     keel.say(client, pings);
     end_turn(*keel.server);
