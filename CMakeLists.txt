@@ -37,10 +37,10 @@ find_library(LZF lzf REQUIRED)
 find_library(RE2 re2 REQUIRED)
 find_library(STEMMER stemmer REQUIRED)
 find_library(UTF8PROC utf8proc REQUIRED)
-# Lua 5.1 built as C++: its errors are exceptions, which end our frames in order. The archive spares a jump through the
-# linker's table for each of the many calls; where there is none the shared library does as well.
-pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1-c++)
-find_library(LUA_ARCHIVE liblua5.1-c++.a)
+# Lua 5.1 built as C++: its errors are exceptions, which end our frames in order. It is linked statically, so that the
+# linker can redirect its calls to server/script/string_table.cpp.
+pkg_check_modules(LUA REQUIRED lua5.1-c++)
+find_library(LUA_ARCHIVE liblua5.1-c++.a REQUIRED)
 pkg_check_modules(JEMALLOC IMPORTED_TARGET jemalloc)
 
 # What every target of ours is compiled with.
@@ -247,11 +247,8 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
     if(folder STREQUAL "server")
       target_link_libraries(keel_server PUBLIC OpenSSL::SSL PkgConfig::URING)
       target_include_directories(keel_server SYSTEM PUBLIC ${LUA_INCLUDE_DIRS})
-      if(LUA_ARCHIVE)
-        target_link_libraries(keel_server PUBLIC ${LUA_ARCHIVE} ${CMAKE_DL_LIBS} m)
-      else()
-        target_link_libraries(keel_server PUBLIC PkgConfig::LUA)
-      endif()
+      target_link_libraries(keel_server PUBLIC ${LUA_ARCHIVE} ${CMAKE_DL_LIBS} m)
+      target_link_options(keel_server INTERFACE LINKER:--wrap=_Z12luaS_newlstrP9lua_StatePKcm)
       if(KEEL_SANITIZE MATCHES "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
         target_compile_options(keel_server PRIVATE -Wno-tsan)  # fences of Asio's, which also locks
       endif()

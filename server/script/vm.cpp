@@ -8,6 +8,7 @@
 #include "protocol/base/check.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/script/sandbox.h"
+#include "server/script/string_table.h"
 
 namespace keel::script {
 
@@ -75,6 +76,7 @@ Vm::Vm(bool unsafe_functions) {
     std::string error;
     const bool built = protect(
         [&](lua_State* lua) {
+            check_string_table(lua);
             static_assert(std::size(kNames) == std::tuple_size_v<decltype(names_)>);
             for (std::size_t i = 0; i < names_.size(); ++i) {
                 lua_pushstring(lua, kNames[i]);
