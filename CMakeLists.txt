@@ -140,25 +140,27 @@ add_custom_command(OUTPUT ${KEEL_DASHBOARD_SOURCE}
   VERBATIM)
 
 # Compiles the sources of each folder as one file, so that headers are read once for a folder and not once for a source.
-# Folders on one line here share such a file: alone they are smaller than the headers that they include.
+# Directories on one line here share such a file, because each file costs several seconds for the same headers and templates.
+# The limits: the compiler should need at most 2 GB for a file, and joining the core data types makes GCC inline less in them.
 set(KEEL_JOINED_FOLDERS
   "protocol/base protocol/resp"
   "datatypes datatypes/core datatypes/encodings datatypes/keyspace datatypes/command"
-  "datatypes/digest datatypes/extension datatypes/cold"
-  "datatypes/json datatypes/json/commands"
-  "datatypes/bloom datatypes/cuckoo"
-  "datatypes/count_min datatypes/top_k datatypes/tdigest"
   "datatypes/generic datatypes/set"
   "datatypes/hash datatypes/list"
-  "datatypes/timeseries datatypes/timeseries/rdb datatypes/timeseries/rules"
-  "persistence persistence/rdb persistence/forkless"
-  "cluster/atomic cluster/fanout"
-  "server/fanout server/search server/otlp"
+  "datatypes/extension datatypes/digest datatypes/cold datatypes/array datatypes/json datatypes/json/commands datatypes/json/path datatypes/bloom datatypes/cuckoo datatypes/count_min datatypes/top_k datatypes/tdigest"
+  "datatypes/timeseries datatypes/timeseries/rdb datatypes/timeseries/rules datatypes/timeseries/query datatypes/timeseries/aggregation"
+  "datatypes/search datatypes/search/commands datatypes/search/replies datatypes/search/migration datatypes/search/distributed datatypes/search/suggestions datatypes/search/parsing"
+  "datatypes/search/index datatypes/search/text datatypes/search/versions datatypes/vector_set datatypes/hnsw"
+  "datatypes/search/execution datatypes/search/aggregation datatypes/search/expression"
+  "persistence persistence/rdb persistence/forkless persistence/aof persistence/encryption persistence/tier"
+  "replication replication/sites replication/verify"
+  "cluster cluster/atomic cluster/fanout"
+  "server/cluster server/sentinel server/fanout server/search server/otlp"
   "server server/replication server/storage"
-  "server/debug server/info server/memory server/metrics server/observers"
-  "server/acl server/audit server/core server/process server/session"
-  "server/net server/clients"
-  "server/tier server/stores server/namespaces"
+  "server/commands server/info server/http"
+  "server/request server/memory server/metrics server/observers server/debug"
+  "server/net server/clients server/acl server/audit server/core server/process server/session server/script"
+  "server/tier server/stores server/namespaces server/sites"
   "tests tests/support tests/tools/reference tests/replication tests/sentinel tests/persistence tests/persistence/rdb tests/persistence/forkless tests/persistence/tier"
   "tests/persistence/aof tests/persistence/encryption"
   "tests/protocol/base tests/protocol/resp"
@@ -257,7 +259,7 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
       set_source_files_properties(server/http/http_server_io.cpp server/otlp/http_client_io.cpp
                                   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS $<$<NOT:$<CONFIG:None>>:-O1>)
       if(KEEL_SANITIZE)
-        keel_set_optimization(keel_server -O0 server_commands server_debug server_http)  # administration
+        keel_set_optimization(keel_server -O0 server_commands)  # administration
         set_source_files_properties(server/http/http_server_io.cpp server/otlp/http_client_io.cpp PROPERTIES COMPILE_OPTIONS -O0)
       endif()
       target_sources(keel_server PRIVATE ${KEEL_BUILD_FACTS} ${KEEL_DASHBOARD_SOURCE})
@@ -266,6 +268,16 @@ foreach(folder protocol conf datatypes persistence replication sentinel cluster 
     set(KEEL_LEFT keel_${folder})
   endif()
 endforeach()
+
+# Code that takes little of a request's time is optimized less, which shortens the build.
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT KEEL_SANITIZE)
+  keel_set_optimization(keel_conf -O1 conf)
+  keel_set_optimization(keel_datatypes -O2 datatypes_search)
+  keel_set_optimization(keel_replication -O2 replication)
+  keel_set_optimization(keel_sentinel -O1 sentinel)
+  keel_set_optimization(keel_cluster -O2 cluster)
+  keel_set_optimization(keel_server -O2 server server_commands server_cluster server_tier)
+endif()
 
 if(EXISTS ${PROJECT_SOURCE_DIR}/server/server_main.cpp)
   add_executable(keel-server server/server_main.cpp)

@@ -16,6 +16,15 @@
 #   3. A second run on a ready machine asks apt nothing.
 
 KEEL_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+# One compiler per core, but only as many as fit into the machine or its container: the largest files need 2 GB each.
+default_build_jobs() {
+    awk -v jobs="$(nproc)" '
+        function fit(bytes) { if (bytes / 2e9 < jobs) jobs = int(bytes / 2e9) }
+        /^MemTotal:/ { fit($2 * 1024) }
+        /^[0-9]+$/ { fit($1) }
+        END { print (jobs > 1 ? jobs : 1) }' <(cat /proc/meminfo /sys/fs/cgroup/memory.max 2>/dev/null)
+}
+KEEL_BUILD_JOBS=${KEEL_JOBS:-$(default_build_jobs)}
 KEEL_JOBS=${KEEL_JOBS:-$(nproc)}
 KEEL_PYTHON=/usr/bin/python3      # the distribution's own: its python3-redis and python3-pytest belong to it
 KEEL_SINCE=$SECONDS
@@ -341,10 +350,10 @@ build() {
     shift
     while [ $# -gt 0 ] && [ "$1" != -- ]; do options+=("$1"); shift; done
     [ $# -eq 0 ] || { shift; targets=(--target "$@"); }
-    say "building: $preset ($KEEL_JOBS jobs; CMake's words are in build/$preset.configure.log)"
+    say "building: $preset ($KEEL_BUILD_JOBS jobs; CMake's words are in build/$preset.configure.log)"
     rm -f "$KEEL_ROOT/build/$preset/ccache.log"
     configure "$preset" "${options[@]}"
-    with_huge_pages cmake --build "$KEEL_ROOT/build/$preset" -j "$KEEL_JOBS" "${targets[@]}" ||
+    with_huge_pages cmake --build "$KEEL_ROOT/build/$preset" -j "$KEEL_BUILD_JOBS" "${targets[@]}" ||
         die "building the $preset preset failed; the reason stands above."
     report_cache_hits "$KEEL_ROOT/build/$preset/ccache.log"
 }

@@ -20,9 +20,9 @@ namespace {
 
 using cluster::MigrationJob;
 using cluster::SlotSet;
-using Fields = std::vector<std::pair<Bytes, std::variant<std::string, std::int64_t>>>;
+using MigrationFields = std::vector<std::pair<Bytes, std::variant<std::string, std::int64_t>>>;
 
-void reply_fields(Reply& out, const Fields& fields) {
+void reply_fields(Reply& out, const MigrationFields& fields) {
     out.map(fields.size());
     for (const auto& [name, value] : fields) {
         out.bulk(name);
