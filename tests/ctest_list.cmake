@@ -552,6 +552,7 @@ if(KEEL_PEER_SERVER AND EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/differential/run.py A
     add_differential(differential ${KEEL_PEER_SERVER} ${stream})
     add_differential(differential.tier_disk ${KEEL_PEER_SERVER} ${tier_stream} --tier disk)
     add_differential(differential.tier_compress ${KEEL_PEER_SERVER} ${tier_stream} --tier compress)
+    add_differential(differential.interrupted ${KEEL_PEER_SERVER} ${tier_stream} --interrupted)
     add_differential(differential.sites ${KEEL_PEER_SERVER} ${site_stream} --site)
     # Seeds that have found differences: their reduced sequences, and in the long form the whole streams.
     set(regressions --replay ${CMAKE_CURRENT_SOURCE_DIR}/differential/regressions)
