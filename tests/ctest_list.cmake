@@ -340,7 +340,8 @@ set(e2e_newest test_namespace_feed test_settings_cluster test_settings_compariso
                test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
-               test_replication_peers test_setting_effects test_stream_state test_backup_connection test_search_definitions)
+               test_replication_peers test_setting_effects test_stream_state test_backup_connection test_search_definitions
+               test_sentinel_operations)
 # Files about persistence and replication, which asan.e2e may run with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links
