@@ -3,6 +3,7 @@
 import math
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -14,6 +15,7 @@ TOOLS = pathlib.Path(__file__).resolve().parents[2] / "tools"
 sys.path.insert(0, str(TOOLS))
 
 from long_tests.entries import Entry  # noqa: E402
+from long_tests.history import Record  # noqa: E402
 from long_tests.scheduler import Result, Scheduler  # noqa: E402
 
 
@@ -87,6 +89,7 @@ class Project:
 
     def __init__(self, directory):
         self.root, self.scratch = directory / "clone", directory
+        self.program = ["-m", "long_tests"]
         self.environment = {name: value for name, value in os.environ.items() if name != "KEEL_SEED" and not name.startswith("GIT_")}
         self.environment.update(XDG_CACHE_HOME=str(directory / "cache"), SCRATCH=str(directory))
         self.write("tests/long_parts.txt", "release/upgrade | | 0.01 | old\nmain | | 60 | huge\nmain | tool | 0.01 | built\n"
@@ -124,7 +127,7 @@ class Project:
 
     def start(self, *arguments):
         (self.scratch / "ran").write_text("")
-        return subprocess.Popen([sys.executable, "-B", "-m", "long_tests", "--root", self.root, "--build", self.scratch, "--jobs=1",
+        return subprocess.Popen([sys.executable, "-B", *self.program, "--root", self.root, "--build", self.scratch, "--jobs=1",
                                  *arguments], cwd=TOOLS, env=self.environment, stdout=subprocess.PIPE, text=True)
 
     def run(self, *arguments, status=0):
@@ -248,6 +251,51 @@ def test_an_overrun_ends_all_processes_and_is_no_pass(project):
         seconds += 5
     assert "ended: hash" in project.output and is_daemon_gone(project)
     assert project.stale() == ["hash"]
+
+
+def overrun(project):
+    """Runs `hash` until the deadline ends it. Returns its seed."""
+    project.define(hash="sleep 500")
+    for seconds in range(17, 120, 5):  # on a loaded machine, the entry may not start within a short budget
+        project.run(f"--minutes={seconds / 60}")
+        if "ended: hash" in project.output:
+            project.define(hash="true")
+            return re.search(r"start +hash, seed (\d+)", project.output)[1]
+    pytest.fail(project.output)
+
+
+def test_an_ended_entry_keeps_its_seed_and_stays_stale_until_it_finishes_with_it(project):
+    seed = overrun(project)
+    project.environment["KEEL_SEED"] = str(int(seed) + 1)
+    project.run()
+    assert project.stale() == ["hash"] and f"with seed {seed}" in project.output
+    del project.environment["KEEL_SEED"]
+    assert project.run("--minutes=30") == {"hash": seed} and project.stale() == []
+
+
+def test_an_ended_entry_that_no_longer_fits_is_listed_by_every_run(project):
+    seed = overrun(project)
+    assert project.run("--minutes=0.26") == {}
+    assert f"hash was ended with seed {seed} and no longer fits" in project.output
+    assert project.output.endswith("tools/test --long --part hash\n")
+
+
+def test_only_a_measured_duration_sets_the_limit_for_a_hang():
+    assert Record(duration_s=10).hang_limit_s() == math.inf
+    assert Record(duration_s=10, longest_pass_s=60).hang_limit_s() == 600
+
+
+def test_a_probable_hang_fails_and_its_repetition_may_take_longer(project):
+    project.program = ["-c", "import runpy, long_tests.history as history; history.HANG_FACTOR, history.HANG_EXTRA_S = 0, 0.5; "
+                             "runpy.run_module('long_tests', run_name='__main__')"]
+    project.define(hash="sleep 1")
+    project.run()
+    project.define(hash="sleep 20")
+    project.run(status=1)
+    seed = re.search(r"FAILED +hash .*probable hang.*KEEL_SEED=(\d+)", project.output)[1]
+    assert project.stale() == ["hash"]
+    project.define(hash="sleep 1")
+    assert project.run("--minutes=30") == {"hash": seed} and project.stale() == []
 
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])

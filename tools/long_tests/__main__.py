@@ -8,6 +8,7 @@ import signal
 import sys
 import textwrap
 import time
+from dataclasses import replace
 from pathlib import Path
 
 from .entries import RELEASE_GROUP, Entry, list_entries
@@ -74,25 +75,32 @@ def print_status(entries: list[Entry], sources: Sources, history: History, slots
 def print_remaining(entries: list[Entry], sources: Sources, history: History, budget_s: float) -> None:
     """An entry that never gets its turn becomes the stalest, and so appears here."""
     stale = stalest_first(only_stale(entries, sources, history), sources, history)
-    print(f"{len(stale)} of {len(entries)} entries are stale" + ("; the stalest, and all that have failed:" if stale else ""))
+    print(f"{len(stale)} of {len(entries)} entries are stale" + ("; the stalest, and all that failed or were ended:" if stale else ""))
     for position, entry in enumerate(stale):
-        if position < LISTED_ENTRIES or history.read(entry).failed:
+        record = history.read(entry)
+        if position < LISTED_ENTRIES or record.failed or record.ended:
             print(describe(entry, sources, history))
     too_long = {entry.name: estimate_s for entry in stale if (estimate_s := history.read(entry).estimate_s(entry)) > budget_s}
     if too_long:
         minutes = math.ceil((max(too_long.values()) + RESERVE_S) / 60) + 1
         print(f"These never fit into this budget, and need up to --minutes {minutes} plus their builds:")
         print(textwrap.fill(" ".join(too_long), 120, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False))
+    for entry in stale:
+        if entry.name in too_long and (ended := history.read(entry).ended):
+            print(f"{entry.name} was ended with seed {ended.seed} and no longer fits into this budget. It may hang; "
+                  f"finish it with KEEL_SEED={ended.seed} tools/test --long --part {entry.name}")
 
 
 def choose_seed(entry: Entry, history: History) -> int:
-    failed = history.read(entry).failed
-    return int(os.environ.get("KEEL_SEED") or (failed.seed if failed else random.SystemRandom().randrange(1, MAX_SEED)))
+    record = history.read(entry)
+    kept = record.failed or record.ended
+    return int(os.environ.get("KEEL_SEED") or (kept.seed if kept else random.SystemRandom().randrange(1, MAX_SEED)))
 
 
 def run(entries: list[Entry], sources: Sources, history: History, options: argparse.Namespace, started: float) -> int:
     budget_s = 60 * options.minutes - RESERVE_S
     queue = stalest_first(entries if math.isinf(budget_s) else only_stale(entries, sources, history), sources, history)
+    queue = [replace(entry, hang_limit_s=history.read(entry).hang_limit_s()) for entry in queue]
     seeds = {entry.name: choose_seed(entry, history) for entry in queue}
     processes = Processes(options.root, options.build / "Testing/long", seeds)
     results = Results(options.root, sources, history, seeds)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The long tests: the entries that ctest lists in the long mode and that match a row of tests/long_parts.txt."""
 import json
+import math
 import re
 import subprocess
 from dataclasses import dataclass, field
@@ -25,7 +26,13 @@ class Entry:
     environment: dict[str, str] = field(default_factory=dict)
     slots: Optional[int] = 1  # None: the entry runs alone
     timeout_s: float = 1500
+    hang_limit_s: float = math.inf  # from the history of this machine
     skip_status: Optional[int] = None
+
+    @property
+    def limit_s(self) -> float:
+        """An entry that runs for this long has failed."""
+        return min(self.timeout_s, self.hang_limit_s)
 
     @property
     def group(self) -> str:

@@ -43,12 +43,13 @@ class Results:
         print(f"{outcome:8} {name} after {result.duration_s:.0f} s{remark}", flush=True)
 
     def _judge(self, entry: Entry, result: Result, output: str) -> tuple[str, str]:
-        if result.status is None and result.job.limit_s < entry.timeout_s:
+        if result.status is None and result.job.limit_s < entry.limit_s:
             return "ended", ", at the end of the time budget"
         if result.status is not None and result.status == entry.skip_status:
             return "skipped", ": " + output.strip().rpartition("\n")[2]
         if result.status != 0:
-            cause = ", its time limit" if result.status is None else ""
+            limit = ", a probable hang: its passes took far less" if entry.hang_limit_s < entry.timeout_s else ", its time limit"
+            cause = limit if result.status is None else ""
             return "FAILED", f"{cause}; repeat it with KEEL_SEED={self._seeds[entry.name]} tools/test --long --part {entry.name}"
         unexpected = {reason for _, reason in PYTEST_SKIP.findall(output)
                       if not any(fnmatchcase(entry.name, names) and fnmatchcase(reason, reasons)
@@ -60,16 +61,20 @@ class Results:
         record, remark = self._history.read(entry), ""
         attempt = Attempt(self._sources.commit, time.time(), self._seeds[entry.name], self._sources.of(entry))
         is_other_failure_open = record.failed is not None and record.failed.seed != attempt.seed
+        other_ended = record.ended if record.ended and record.ended.seed != attempt.seed else None
+        if outcome == "passed":
+            record.duration_s, record.longest_pass_s = duration_s, max(duration_s, record.longest_pass_s or 0)
         if outcome == "ended":
-            record.duration_s = OVERRUN_FACTOR * duration_s
+            record.ended, record.duration_s = other_ended or attempt, OVERRUN_FACTOR * duration_s
         elif outcome == "skipped":
             record.skipped = attempt
         elif outcome == "FAILED":
-            record.failed = record.failed if is_other_failure_open else attempt
+            if not is_other_failure_open:
+                record.failed, record.ended = attempt, other_ended
         elif Sources(self._root).of(entry) != attempt.sources:
-            record.duration_s, remark = duration_s, "; not recorded, because its files changed during the run"
+            remark = "; not recorded, because its files changed during the run"
         else:
-            record.passed, record.skipped, record.duration_s = attempt, None, duration_s
+            record.passed, record.skipped, record.ended = attempt, None, other_ended
             record.failed = record.failed if is_other_failure_open else None
         self._history.write(entry, record)
         return remark

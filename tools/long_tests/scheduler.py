@@ -72,7 +72,7 @@ class Scheduler:
                 self._start(Job(build, None, slots, self._deadline - now, now))
             elif now + estimate_s <= reserved_from:
                 self._queue.remove((entry, estimate_s))
-                self._start(Job(entry.name, entry, slots, min(entry.timeout_s, self._deadline - now), now + estimate_s))
+                self._start(Job(entry.name, entry, slots, min(entry.limit_s, self._deadline - now), now + estimate_s))
 
     def _start(self, job: Job) -> None:
         self._running.append(job)
