@@ -17,14 +17,15 @@
 
 KEEL_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # One compiler per core, but only as many as fit into the machine or its container: the largest files need 2 GB each.
-default_build_jobs() {
+default_build_jobs() {   # MEMINFO CGROUP-LIMIT
     awk -v jobs="$(nproc)" '
         function fit(bytes) { if (bytes / 2e9 < jobs) jobs = int(bytes / 2e9) }
         /^MemTotal:/ { fit($2 * 1024) }
         /^[0-9]+$/ { fit($1) }
-        END { print (jobs > 1 ? jobs : 1) }' <(cat /proc/meminfo /sys/fs/cgroup/memory.max 2>/dev/null)
+        END { print (jobs > 1 ? jobs : 1) }' <(cat "$@" 2>/dev/null)
 }
-KEEL_BUILD_JOBS=${KEEL_JOBS:-$(default_build_jobs)}
+# Do not export KEEL_JOBS: a script that inherits it takes it for the user's choice, and drops the memory limit.
+KEEL_BUILD_JOBS=${KEEL_JOBS:-$(default_build_jobs /proc/meminfo /sys/fs/cgroup/memory.max)}
 KEEL_JOBS=${KEEL_JOBS:-$(nproc)}
 KEEL_PYTHON=/usr/bin/python3      # the distribution's own: its python3-redis and python3-pytest belong to it
 KEEL_SINCE=$SECONDS

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""What tools/start tells a new user. It runs in a scratch tree, where installing does nothing and building copies `true`."""
+"""What tools/start tells a new user, and how many compilers a build runs.
+
+The scripts run in a scratch tree, where installing does nothing and building copies `true`.
+"""
 import os
 import pathlib
 import re
@@ -51,3 +54,34 @@ def test_the_printed_line_puts_the_programs_on_the_path(tree, arguments):
     line = re.search(r"export PATH=.*", run_start(tree, *arguments))[0]
     found = subprocess.check_output(["bash", "-c", line + "; command -v keel-server keel-cluster"], text=True)
     assert found.splitlines() == [f"{tree}/build/release/keel-server", f"{tree}/build/release/tools/keel-cluster"]
+
+
+@pytest.mark.parametrize("memory_gb, container_limit, jobs",
+                         [(64, "max", 8), (9, "max", 4), (9, None, 4), (64, 5 * 10**9, 2), (1, "max", 1)])
+def test_a_build_runs_one_compiler_per_core_and_2_gb(tree, memory_gb, container_limit, jobs):
+    (tree / "meminfo").write_text(f"MemTotal: {memory_gb * 2**20} kB\nMemFree: 1 kB\n")
+    if container_limit:
+        (tree / "memory.max").write_text(f"{container_limit}\n")
+    script = "set -euo pipefail; source tools/lib.sh; nproc() { echo 8; }; default_build_jobs meminfo memory.max"
+    assert int(subprocess.check_output(["bash", "-c", script], cwd=tree)) == jobs
+
+
+# A machine with more cores than any memory has room for. In place of the scheduler, a script prints what a build would use.
+LONG_SUBSTITUTES = """
+install_for_first_stage() { :; }
+peer_server() { :; }
+configure() { :; }
+KEEL_PYTHON=$KEEL_ROOT/tools/scheduler
+"""
+
+
+@pytest.mark.parametrize("override", [{}, {"KEEL_JOBS": "77777"}], ids=["default", "override"])
+def test_the_builds_of_long_tests_keep_the_memory_limit_unless_the_user_overrides_it(tree, override):
+    shutil.copy(pathlib.Path(keel.ROOT, "tools/test"), tree / "tools")
+    library, scheduler = tree / "tools/lib.sh", tree / "tools/scheduler"
+    library.write_text("nproc() { echo 99999; }\n" + library.read_text() + LONG_SUBSTITUTES)
+    scheduler.write_text('#!/bin/bash\nsource ./lib.sh\necho "$KEEL_BUILD_JOBS"\n')
+    scheduler.chmod(0o755)
+    environment = {name: value for name, value in os.environ.items() if name != "KEEL_JOBS"} | override
+    jobs = int(subprocess.check_output([tree / "tools/test", "--long", "--status"], env=environment))
+    assert jobs == 77777 if override else jobs < 77777
