@@ -185,11 +185,12 @@ void Group::handle_replicaof_reply(Instance& server, RequestKind request, const 
     resume_writes(host_, server, clock_.steady_us());
 }
 
-// The new role survives a restart, and clients ask for the primary's address again.
+// The new role survives a restart, and clients ask for the primary's address again. The slow rewrite comes last: writers
+// could move to a new primary meanwhile, and would be disconnected between a write and its reply.
 void Group::rewrite_config_and_kill_clients(Instance& server) {
-    host_.send(server, RequestKind::command, {"CONFIG", "REWRITE"});
     host_.send(server, RequestKind::command, {"CLIENT", "KILL", "TYPE", "normal"});
     host_.send(server, RequestKind::command, {"CLIENT", "KILL", "TYPE", "pubsub"});
+    host_.send(server, RequestKind::command, {"CONFIG", "REWRITE"});
 }
 
 }  // namespace keel::sentinel

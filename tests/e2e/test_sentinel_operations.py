@@ -295,6 +295,19 @@ def test_a_planned_failover_disconnects_writers_without_an_error(start, server_k
     together(new, old)
 
 
+def test_the_new_primary_disconnects_its_clients_before_writers_can_move_to_it(start):
+    """They can move during CONFIG REWRITE, and would lose the replies to writes that have run."""
+    servers = filled_group(start, config={"slowlog-log-slower-than": 0, "slowlog-max-len": 100000})
+    sentinel = monitor(start, servers)
+    assert ask(sentinel, "FAILOVER", "group") == "OK"
+    sentinel.wait_log(r"\+switch-master", 30)
+
+    def commands():
+        return [b" ".join(entry[3]) for entry in reversed(call(servers[1], "SLOWLOG", "GET", -1))]
+    wait_for(lambda: {b"CONFIG REWRITE", b"CLIENT KILL TYPE normal"} <= set(commands()))
+    assert commands().index(b"CLIENT KILL TYPE normal") < commands().index(b"CONFIG REWRITE")
+
+
 def count_of(server, command):
     return server.info("commandstats").get("cmdstat_" + command, "calls=0").split(",")[0].removeprefix("calls=")
 
