@@ -2,6 +2,7 @@
 #include "sentinel/server_report.h"
 
 #include <algorithm>
+#include <limits>
 
 #include "protocol/base/host.h"
 #include "protocol/base/number.h"
@@ -16,6 +17,12 @@ constexpr std::size_t kMaxReplicas = 1000;
 bool is_replica_line(Bytes name) {
     name.remove_prefix(std::min<std::size_t>(name.size(), 5));
     return !name.empty() && std::all_of(name.begin(), name.end(), [](char c) { return c >= '0' && c <= '9'; });
+}
+
+// During FAILOVER, Valkey reports its own pause instead, which lasts until the largest possible time.
+std::int64_t client_pause_ms(Bytes text) {
+    const std::int64_t ms = parse_integer(text).value_or(0);
+    return ms > std::numeric_limits<std::int64_t>::max() / 2 ? 0 : ms;
 }
 
 std::int32_t port_of(Bytes text) {
@@ -85,7 +92,7 @@ ServerReport ServerReport::read(Bytes info) {
         if (name == "run_id") out.run_id = value;
         if (name == "loading") out.is_loading = value == "1";
         if (name == "master_failover_state") out.is_failing_over = value != "no-failover";
-        if (name == "paused_timeout_milliseconds") out.pause_left_ms = parse_integer(value).value_or(0);
+        if (name == "paused_timeout_milliseconds") out.pause_left_ms = client_pause_ms(value);
         if (name == "aof_enabled") has_aof = value == "1";
         if (name == "rdb_last_load_keys_loaded") loaded_no_keys = value == "0";
         if (name.starts_with("db") && value.starts_with("keys=") && !value.starts_with("keys=0")) out.has_keys = true;

@@ -31,6 +31,11 @@ TEST_CASE("sentinel: INFO of a primary and of a replica") {
     CHECK(ServerReport::read("slave0:port=99999999999\r\n:\r\n\r\nslave_priority:-5\r\n").replicas.empty());
 }
 
+TEST_CASE("sentinel: the pause that Valkey reports during FAILOVER is not that of a client") {
+    CHECK(ServerReport::read("paused_timeout_milliseconds:6995\r\n").pause_left_ms == 6995);
+    CHECK(ServerReport::read("paused_timeout_milliseconds:9223370237766901398\r\n").pause_left_ms == 0);
+}
+
 TEST_CASE("sentinel: a server began empty only if INFO proves it") {
     const auto began_empty = [](const std::string& lines) { return ServerReport::read(lines).began_empty; };
     const std::string with_keys = "role:master\ndb0:keys=10,expires=0\n";
