@@ -143,7 +143,7 @@ bool StreamApplier::is_still_delayed() const {
         case StreamWait::none: break;
         case StreamWait::read_view:
             return deps_.keyspace.views.databases != 0 && waits_since_ == deps_.keyspace.views.releases;
-        case StreamWait::pause: return deps_.pause.is_by_client() && deps_.replicator.node().link().up();
+        case StreamWait::pause: return deps_.pause.stops_replication() && deps_.replicator.node().link().up();
         case StreamWait::tier:
             return deps_.key_gate.is_stream_waiting() || deps_.keyspace.cold_store->must_writers_wait();
     }

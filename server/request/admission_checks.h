@@ -581,9 +581,8 @@ struct ClientPause {
     static Verdict check(auto& server, Session& session, Request& request) {
         const Command& command = request.command();
         const bool writes = has(request.footprint.flags(), Flag::write | Flag::may_replicate);
-        // The server's own pause waits for replication, so it must not stop it.
         if (kOrigin == Origin::replication)
-            return server.pause.is_by_client() && (writes || command.is(Flag::runs_queue))
+            return server.pause.stops_replication() && (writes || command.is(Flag::runs_queue))
                        ? request.delay_stream(StreamWait::pause)
                        : Verdict::pass;
         if (session.client_class == ClientClass::replica || session.client_class == ClientClass::primary)

@@ -48,7 +48,9 @@ class Pause {
 
     [[nodiscard]] Mode mode() const { return held_for_ == 0 ? mode_ : std::max(mode_, Mode::writes); }
     [[nodiscard]] bool active() const { return mode() != Mode::none; }
-    [[nodiscard]] bool is_by_client() const { return mode_ != Mode::none; }
+    // The server's own pause waits for replication, so it must not stop it. Nor may a former primary fall behind its
+    // successor while its clients are moved.
+    [[nodiscard]] bool stops_replication() const { return mode_ != Mode::none && !spans_demotion_; }
     // When the clients' pause ends; 0: there is none.
     [[nodiscard]] std::int64_t until_ms() const { return until_ms_; }
 

@@ -181,7 +181,8 @@ def test_client_pause_outlasts_the_demotion(start, way):
         if way == "voters":
             clients.append(send([["CONSISTENCY", "QUORUM", "GET", "n"]]))
         wait_until_paused(old, len(clients))
-        assert call(old, "GET", "n") is None
+        assert call(new, "SET", "replicated", 1) == "OK"
+        wait_for(lambda: call(old, "MGET", "replicated", "n") == [b"1", None], what="replication during the pause")
         assert call(old, "CLIENT", "KILL", "TYPE", "normal") >= len(clients)
         for client in clients:
             with pytest.raises((Closed, ConnectionError)):
