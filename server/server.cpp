@@ -23,6 +23,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
 #include "server/compared_settings.h"
+#include "server/core/cold_keys.h"
 #include "server/core/request_tracer.h"
 #include "server/debug/key_digests.h"
 #include "server/fanout/fanout_service.h"
@@ -135,6 +136,10 @@ std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
         const cluster::Nodes& nodes = server.cluster->rules().nodes();
         return nodes.owner(slot) == &nodes.leader();
     };
+    const auto is_far_over = [&server] {
+        return server.settings.memory.max_bytes != 0 &&
+               server.evictor.excess_bytes() > max_promotion_excess(server.settings);
+    };
     return std::make_unique<ChangeFeeds>(FeedDependencies{.settings = server.settings,
                                                           .clock = server.clock,
                                                           .keyspace = server.keyspace,
@@ -142,7 +147,8 @@ std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
                                                           .role = server.role,
                                                           .loading = server.loading,
                                                           .stream = server.stream,
-                                                          .owns_slot = owns_slot});
+                                                          .owns_slot = owns_slot,
+                                                          .is_far_over_maxmemory = is_far_over});
 }
 
 void update_loads_keys(Server& server) {

@@ -25,6 +25,7 @@ struct FeedDependencies {
     const Loading& loading;
     CommandStream& stream;
     std::function<bool(unsigned slot)> owns_slot;  // this node or its primary; only in cluster mode
+    std::function<bool()> is_far_over_maxmemory;
 };
 
 }  // namespace keel

@@ -26,8 +26,9 @@ FeedGrowth growth_of_write(const Call& call, Use use) {
     const Bytes name = call.command->name();
     const bool only_erases = has(use, Use::erase) && !has(use, Use::insert | Use::update);
     if (only_erases && (has(use, Use::rm) || std::ranges::count(kKeyRemovals, name) != 0)) return FeedGrowth::none;
-    if (std::ranges::count(kConsumers, name) != 0 || (name == "getex" && call.words.size() == 2))
-        return FeedGrowth::none;
+    const bool only_reads =
+        (name == "getex" && call.words.size() == 2) || (name == "hgetex" && equal_nocase(call.words[2], "fields"));
+    if (only_reads || std::ranges::count(kConsumers, name) != 0) return FeedGrowth::none;
     return only_erases || std::ranges::count(kOtherRemovals, name) != 0 ? FeedGrowth::removal : FeedGrowth::update;
 }
 

@@ -136,7 +136,8 @@ void FeedWriter::add_value(const Found& found, const Change& change) {
     if (change.event.name == events::kDel.name) return;
     const Database& db = deps_.keyspace.db(change.db);
     // Such a change could not be refused: each expiring field of a hash would add a copy of the other fields.
-    if (is_far_over_limit(db.namespaces()->of(change.key)) && has_feed_backlog(db, change.key)) return;
+    const bool is_far_over = is_far_over_limit(db.namespaces()->of(change.key)) || deps_.is_far_over_maxmemory();
+    if (is_far_over && has_feed_backlog(db, change.key)) return;
     const Entry* const entry = db.table().find(change.key, hash_key(change.key));
     if (entry == nullptr) return;
     value_.assign(deps_.keyspace, *entry, found.space->feed_value_bytes);

@@ -333,8 +333,8 @@ def test_deleting_and_consuming_work_at_the_limit(limited):
         "RPUSH order:list a b c", 'JSON.SET order:json $ {"a":1,"b":2}', "XADD order:stream 1-1 a b",
         "XGROUP CREATE order:stream group 0", "SET other 1")
     repeat_until_refused(limited, "EXPIRE order:1 1000")
-    run(limited, "DEL order:2", "GETDEL order:3", "GETEX order:1", "HDEL order:hash a", "LPOP order:list",
-        "BLPOP order:list 0", "JSON.DEL order:json $.a", "XREADGROUP GROUP group me STREAMS order:stream >",
+    run(limited, "DEL order:2", "GETDEL order:3", "GETEX order:1", "HGETEX order:hash FIELDS 1 a", "HDEL order:hash a",
+        "LPOP order:list", "BLPOP order:list 0", "JSON.DEL order:json $.a", "XREADGROUP GROUP group me STREAMS order:stream >",
         "XACK order:stream group 1-1", "XACKDEL order:stream group IDS 1 1-1", "EXPIRE other 1000",
         "RENAME order:4 outside", ["EVAL", "return redis.call('HDEL', KEYS[1], 'b')", 1, "order:hash"])
     assert events(limited)[-2:] == ["hdel order:hash", "del order:hash"]
@@ -353,16 +353,15 @@ def test_removals_work_far_above_a_lowered_limit_while_the_feed_is_consumed(c):
     run(c, ["RPUSH", "order:list", *[LARGE] * 1000], "NAMESPACE SET orders maxmemory 100kb", *["LPOP order:list"] * 10)
 
 
-def test_changes_that_cannot_be_refused_omit_their_values_far_above_the_limit(start):
-    with start({"namespace": "orders order: maxmemory 2mb feed changes feed-values 4kb"}).client() as c:
-        run(c, "CONFIG SET import-mode yes")
-        for key in range(20):
-            run(c, ["HSET", "order:%d" % key, "large", "x" * 2000, *FIELDS[:600]])
-        run(c, "CONFIG SET import-mode no")
-        script = """for key = 0, 19 do for field = 0, 299 do
-            redis.call('HPEXPIREAT', 'order:' .. key, 1, 'FIELDS', 1, 'f' .. field) end end"""
-        run(c, ["EVAL", script, 0])
-        assert c("XLEN", "changes") == 6000 and usage(c)["orders"]["bytes"] < 8 * MB
+def test_changes_that_cannot_be_refused_omit_their_values_far_above_the_limit(limited):
+    run(limited, "CONFIG SET import-mode yes")
+    for key in range(20):
+        run(limited, ["HSET", "order:%d" % key, "large", "x" * 2000, *FIELDS[:600]])
+    run(limited, "CONFIG SET import-mode no")
+    script = """for key = 0, 19 do for field = 0, 299 do
+        redis.call('HPEXPIREAT', 'order:' .. key, 1, 'FIELDS', 1, 'f' .. field) end end"""
+    run(limited, ["EVAL", script, 0])
+    assert limited("XLEN", "changes") == 6000 and usage(limited)["orders"]["bytes"] < 8 * MB
 
 
 def test_the_feeds_of_a_cluster_are_bounded(start):
