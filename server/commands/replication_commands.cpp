@@ -40,19 +40,19 @@ constexpr ErrorText kVotersLackData{
     "ERR The voters have restarted without data, and would overwrite this server's data. To keep it, run CONFIG SET "
     "consistency-voters 0 first."};
 constexpr ErrorText kLeavesVoters{
-    "ERR This server is the primary of a group of voters, and that address is not in its voter list, so the group "
-    "would "
-    "elect a primary again. Use FAILOVER to change the primary. To replicate from another server, first run CONFIG SET "
-    "consistency-voters 0 here, and then on the replicas."};
+    "ERR This server is a voter, and that address is not in its voter list, so its group would keep a primary of its "
+    "own. Use FAILOVER to change the primary. To replicate from another server, first run CONFIG SET "
+    "consistency-voters 0 on the primary, and then on the replicas."};
 constexpr ErrorText kFromReplica{"ERR Command is not valid when client is a replica."};
 constexpr ErrorText kReplicaofInCluster{"ERR REPLICAOF not allowed in cluster mode."};
 constexpr ErrorText kFailoverInCluster{
     "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead."};
 
-// A voter replicates only from its own group. A replica, or a primary without a majority, may have an outdated list.
+// A voter replicates only from its own group. One that has lost contact with it may have an outdated list.
 bool leaves_voters(const repl::Node& node, const repl::Address& target) {
     const repl::VoterGroup& voters = node.voters();
-    if (node.follows() || !voters.has_list() || voters.lacks_majority()) return false;
+    const bool has_contact = node.follows() ? voters.is_voter() && node.link().up() : !voters.lacks_majority();
+    if (!voters.has_list() || !has_contact) return false;
     return std::ranges::none_of(voters.record().voters.all, [&](const repl::Voter& voter) {
         return voter.id != voters.record().id && voter.address == target;
     });

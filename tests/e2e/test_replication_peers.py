@@ -325,8 +325,9 @@ def switch_primary(hosts):
 def test_switching_back_from_voters_as_documented(start, peer):
     hosts = migrate_to_voters(start, peer)
     old, *voters = hosts.values()
-    refusal = call(hosts["new"], "REPLICAOF", "127.0.0.1", old.port)
-    assert isinstance(refusal, Error) and "CONFIG SET consistency-voters 0" in refusal
+    for voter in reversed(voters):  # without its replicas, the primary would have no majority, and would accept it
+        refusal = call(voter, "REPLICAOF", "127.0.0.1", old.port)
+        assert isinstance(refusal, Error) and "CONFIG SET consistency-voters 0" in refusal
     assert call(hosts["new"], "SET", "still-primary", 1) == "OK"
 
     assert run_documented(documented_commands()[3], hosts) == []
