@@ -135,15 +135,18 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     offload_.submit_receives();
     if (returned > 0) completions_.run_received();
 
-    // New input must not use the budget of the queue, whose first connection then always makes progress.
-    if (!queued.empty()) batch_.run();
-    budget_.refill();
     std::size_t served = 0;
     for (; served < queued.size(); ++served) {
+        // Neither new input nor replicas use the budget of the queued clients, so the first always makes progress.
+        if (served == 0 || served == run_queue_.replicas()) {
+            batch_.run();
+            budget_.refill();
+        }
         if (queued[served]->resumed) batch_.run();  // it would lose its place if it were postponed again
         if (budget_.spent()) break;
         reader_.serve_queued(*queued[served]);
     }
+    if (queued.empty()) budget_.refill();  // for the last batch of new input
     offload_.submit_receives();
     batch_.run();
     run_queue_.end_turn(served);

@@ -42,6 +42,11 @@ std::size_t encoded_bytes(std::span<const Bytes> words) {
     return bytes;
 }
 
+// Only an inline request can have so many words before AUTH. Encoded as multibulk, it would become a protocol error.
+[[gnu::noinline]] bool can_be_postponed(const Session& session, const Call& call) {
+    return session.authenticated || call.words.size() <= RequestParser::kUnauthenticatedArguments;
+}
+
 template <TraceMode kMode>
 [[gnu::always_inline]] inline Ran execute_request(Dispatcher& dispatcher, Session& session, Call& call) {
     TraceHooks& traces = dispatcher.traces();
@@ -229,8 +234,9 @@ template <TraceMode kMode>
         Session& session = *connection;
         if (session.closing || session.close_after_reply) continue;
         running_item_ = &item;
-        if (deps_.budget.is_out_of_time()) [[unlikely]]
-            return postpone(running_index());
+        if (deps_.budget.is_out_of_time()) [[unlikely]] {
+            if (can_be_postponed(session, item.call)) return postpone(running_index());
+        }
         running_ = connection;
         const Ran ran = execute_request<kMode>(deps_.dispatcher, session, item.call);
         running_ = nullptr;

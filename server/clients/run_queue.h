@@ -6,10 +6,12 @@
 //     wake, read_again ─> waiting_ ── begin_turn ─> serving_ ── end_turn: those not served ─> front of waiting_
 //
 // Invariants:
-//   1. A connection is queued once, and connections are served in the order in which they were queued.
-//   2. Between iterations the queue holds no closed connection.
+//   1. A connection is queued once, and clients are served in the order in which they were queued.
+//   2. Replicas go before all clients. A primary whose ACKs waited behind hundreds of them would lose its majority.
+//   3. Between iterations the queue holds no closed connection.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <span>
 #include <utility>
@@ -45,13 +47,19 @@ class RunQueue {
     [[nodiscard]] std::span<Connection* const> begin_turn() {
         serving_.clear();
         serving_.swap(waiting_);
+        replicas_ = 0;
+        if (std::exchange(has_replicas_, false)) [[unlikely]]
+            replicas_ = serving_.size() - std::ranges::stable_partition(serving_, is_replica).size();
         return serving_;
     }
+    // How many of the connections of begin_turn() are replicas.
+    [[nodiscard]] std::size_t replicas() const { return replicas_; }
 
     // The first `served` connections of begin_turn() were served.
     void end_turn(std::size_t served) {
         waiting_.insert(waiting_.begin(), serving_.begin() + static_cast<std::ptrdiff_t>(served), serving_.end());
         serving_.clear();
+        has_replicas_ |= served < replicas_;
         std::erase_if(waiting_, [](const Connection* connection) { return connection->buried; });
     }
 
@@ -64,11 +72,16 @@ class RunQueue {
 
   private:
     void enqueue(Connection& connection) {
-        if (!connection.resumed && !connection.rereads) waiting_.push_back(&connection);
+        if (connection.resumed || connection.rereads) return;
+        waiting_.push_back(&connection);
+        has_replicas_ |= is_replica(&connection);
     }
+    static bool is_replica(const Connection* connection) { return connection->client_class == ClientClass::replica; }
 
     std::vector<Connection*> waiting_;
     std::vector<Connection*> serving_;
+    std::size_t replicas_ = 0;   // at the front of serving_
+    bool has_replicas_ = false;  // in waiting_
 };
 
 }  // namespace keel

@@ -4,6 +4,7 @@
 The tests count commands in one event-loop iteration. A busy machine only lowers that number.
 """
 import contextlib
+import select
 import socket
 import struct
 
@@ -61,6 +62,26 @@ def test_the_time_of_keyspace_notifications_counts(server, c):
         assert most_commands_in_an_iteration(c) < FEW
 
 
+def test_the_time_of_blocked_clients_that_block_again_counts(server, c):
+    with contextlib.ExitStack() as stack:
+        others = [f"absent{i}" for i in range(100)]
+        for _ in range(50):
+            waiter = stack.enter_context(server.client())
+            waiter.send("XREAD", "BLOCK", 0, "STREAMS", "stream", *others, *["9999999999999-0"] * 101)
+        wait_for(lambda: info_of(c, "clients")["blocked_clients"] == "50")
+        assert c("CONFIG", "RESETSTAT") == "OK"
+        assert len(set(c.pipeline([["XADD", "stream", "*", "a", 1]] * COUNT))) == COUNT
+        assert most_commands_in_an_iteration(c) < FEW
+
+
+def test_the_time_of_refused_commands_counts(server, c):
+    assert c("ACL", "SETUSER", "user", "on", "nopass", "+@all", *(f"~*a{i}*b*" for i in range(3000))) == "OK"
+    with server.client() as refused:
+        assert refused("AUTH", "user", "any") == c("CONFIG", "RESETSTAT") == "OK"
+        assert {reply.code for reply in refused.pipeline([["GET", "a" * 50]] * COUNT)} == {"NOPERM"}
+    assert int(info_of(c, "stats")["eventloop_cycles"]) > COUNT / FEW
+
+
 def test_a_client_in_the_same_batch_goes_before_the_rest_of_a_pipeline(server, c):
     with server.client() as slow:
         assert slow("PING") == c("PING") == "PONG"
@@ -100,6 +121,12 @@ def test_interrupted_pipelines_keep_their_order(start, config):
             assert replies[:6] == [1, 2, 3, "OK", "QUEUED", ["OK", 4, "OK"]]
             assert replies[6][1] == b"1" and replies[7] == [b"2", large, b"4"]
             assert "Protocol error" in replies[8]
+
+
+def test_a_long_inline_request_before_auth_gets_its_error_when_the_time_is_up(start):
+    with start({"requirepass": "secret", "iteration-budget": 0}).client() as c:
+        c.send_raw(b"MGET a b c d e f g h i j k\r\n" * 3)
+        assert [c.read().code for _ in range(3)] == ["NOAUTH"] * 3
 
 
 def test_a_transaction_is_not_interrupted(server, c):
@@ -148,4 +175,24 @@ def test_a_pipeline_that_outlasts_the_election_timeout_causes_no_failover(start)
     with servers[0].client() as c:
         assert set(c.pipeline([["DEBUG", "SLEEP", 0.01]] * 600)) == {"OK"}
         assert c("CONSISTENCY", "QUORUM", "SET", "key", 1) == "OK"
+    assert [replication(server)["role"] for server in servers] == ["master", "slave", "slave"]
+
+
+@plain_only
+@pytest.mark.parametrize("config", [{}, THREADS], ids=["one-thread", "io-threads"])
+def test_a_queue_of_clients_that_outlasts_the_election_timeout_causes_no_failover(start, config):
+    servers = voter_group(start, {"consistency-election-timeout": 2000, **config})
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(servers[0].client()) for _ in range(200)]
+        assert {c("PING") for c in clients} == {"PONG"}
+        by_socket = {c.socket: c for c in clients}
+        for c in clients:
+            c.send("DEBUG", "SLEEP", 0.015)
+        for _ in range(400):  # each reply is followed by a new request, which competes with the ACKs
+            c = by_socket[select.select(list(by_socket), [], [])[0][0]]
+            assert c.read() == "OK"
+            c.send("DEBUG", "SLEEP", 0.015)
+        assert {c.read() for c in clients} == {"OK"}
+        assert clients[0]("CONSISTENCY", "QUORUM", "SET", "key", 1) == "OK"
+    assert "No majority" not in servers[0].log()
     assert [replication(server)["role"] for server in servers] == ["master", "slave", "slave"]
