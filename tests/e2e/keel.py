@@ -460,6 +460,12 @@ def info_of(client, section="everything"):
     return dict(pairs)
 
 
+def keep_pipelines_whole(client):
+    """For a test that needs one event-loop iteration. A loaded machine can exhaust its time budget between any two commands."""
+    if config_get(client, "iteration-budget") is not None:
+        assert client("CONFIG", "SET", "iteration-budget", 60_000_000) == "OK"
+
+
 def config_get(client, name):
     """One parameter's value as text; None when there is no such parameter."""
     pair = client("CONFIG", "GET", name)

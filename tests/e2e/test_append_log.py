@@ -1412,6 +1412,7 @@ def test_shutdown_is_refused_if_its_last_write_fails(start, fsync):
     """What SHUTDOWN finds still to be written: refused, unless it is to end whatever comes; then its status tells."""
     server = start(limited({"appendfsync": fsync}))
     with server.client() as c:
+        keel.keep_pipelines_whole(c)
         c("SET", "fill", "v" * 100_000)
         set_limit(server, os.path.getsize(incremental(server)))
         c.send_raw(encode("SET", "k", "1") + encode("SHUTDOWN"))

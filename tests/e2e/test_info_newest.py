@@ -7,7 +7,7 @@ import pytest
 
 import group
 import peers
-from keel import info_of, keel_only, plain_only, wait_for
+from keel import info_of, keel_only, keep_pipelines_whole, plain_only, wait_for
 
 pytestmark = [keel_only, plain_only]
 
@@ -30,6 +30,7 @@ def test_every_field_of_redis_exists(start):
 
 def test_pipelines_and_slow_commands_are_counted(node):
     with node.client() as c:
+        keep_pipelines_whole(c)
         c("CONFIG", "SET", "slowlog-log-slower-than", 100000)
         before = info_of(c)
         c.pipeline([["GET", "key"]] * 9 + [["DEBUG", "SLEEP", 0.1]])

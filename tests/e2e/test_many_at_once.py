@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from keel import PATIENCE, keel_only, one_thread_only, plain_only, stopped, wait_for
+from keel import PATIENCE, keel_only, keep_pipelines_whole, one_thread_only, plain_only, stopped, wait_for
 from resp import Closed, Error, encode
 
 pytestmark = keel_only
@@ -130,6 +130,7 @@ def test_a_write_of_the_same_turn_is_not_confirmed_while_a_script_runs(start):
     """The log gets it when the turn is over; until then a crash would lose it."""
     server = start({"busy-reply-threshold": 50, "appendonly": "yes", "appendfsync": "everysec"})
     writer, busy = connected(server, 2)
+    keep_pipelines_whole(writer)
     with stopped(server):
         writer.send("SET", "k", "v")
         time.sleep(0.02)

@@ -8,7 +8,7 @@ import pytest
 import levels
 import metrics_port
 import model_store
-from keel import keel_only, stopped, wait_for
+from keel import keel_only, keep_pipelines_whole, stopped, wait_for
 from levels import LONG_MS, call, code
 from request_phases import DELAY_US, inject_delay, traces
 from resp import encode
@@ -232,6 +232,7 @@ def test_fsync(start, threads):
     server = start(metrics_port.monitored({**levels.AOF, "io-threads": threads}))
     with server.client() as c:
         assert c("CONFIG", "SET", "appendfsync", "always") == "OK"
+        keep_pipelines_whole(c)
         with levels.stalled_fsync(server):
             send(c, *[["SET", "key", 1]] * 50)
             wait_until_executed(server, "set", 50)
