@@ -135,6 +135,22 @@ namespace {
     cx.database = &cx.keyspace.db(session.db_index);
     cx.keyspace.set_touching(!session.no_touch);
 }
+
+// Begins a lap after work that no command's duration includes, except for `counted_ns`. That work still uses the time of
+// this iteration.
+[[gnu::noinline]] void charge_since(Server& server, std::uint64_t ticks, std::uint64_t counted_ns = 0) {
+    server.dispatcher.begin_laps();
+    const std::uint64_t took_ns = CycleClock::ns(server.dispatcher.lap() - ticks);
+    server.clients.budget().charge(took_ns - std::min(took_ns, counted_ns));
+}
+
+// Only those that get an answer count as commands, but thousands may be examined and block again.
+[[gnu::noinline]] void serve_blocked_clients(Server& server) {
+    const std::uint64_t started = server.dispatcher.lap();
+    const std::uint64_t executed_before = server.stats.loop.execute_ns;
+    server.blocking.serve();
+    charge_since(server, started, server.stats.loop.execute_ns - executed_before);
+}
 }  // namespace
 
 // In place of the handler alone, if Server::loads_keys. `is_admitted`: the call has just passed Admission::check().
@@ -255,14 +271,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     audit_blocking(server_, session, call);
     server_.after_command.drain();
     if (server_.keyspace.changes.has_records()) report_key_changes();
-    charge_lap();
-}
-
-// Begins a lap, after work that no command's duration includes. That work still uses the time of this iteration.
-[[gnu::noinline]] void Dispatcher::charge_lap() {
-    const std::uint64_t started = lap_;
-    begin_laps();
-    if (depth_ == 0 && !replaying_) server_.clients.budget().charge(CycleClock::ns(lap_ - started));
+    charge_since(server_, lap_);
 }
 
 template <Dispatcher::Time time>
@@ -414,8 +423,10 @@ Ran Dispatcher::execute_simple(Session& session, Call& call) {
     running_ = nullptr;
     running_session_ = nullptr;
     server_.pubsub.end_answer();
-    if (server_.blocking.has_ready()) [[unlikely]]
-        serve_blocked_clients();
+    if (server_.blocking.has_ready()) [[unlikely]] {
+        simple_session_ = nullptr;
+        serve_blocked_clients(server_);
+    }
     return Ran::done;
 }
 
@@ -436,7 +447,7 @@ Ran Dispatcher::execute_checked(Session& session, Call& call) {
     begin_reply(session);
     if (verdict == Verdict::refuse) [[unlikely]] {
         reject(session, call, admission_.take_refusal());
-        charge_lap();
+        charge_since(server_, lap_);
     } else if (session.in_transaction() && !call.command->is(Flag::unqueued)) [[unlikely]] {
         queue(session, call);
     } else {
@@ -454,19 +465,8 @@ Ran Dispatcher::execute_checked(Session& session, Call& call) {
     }
     end_reply(session);
     if (server_.blocking.has_ready()) [[unlikely]]
-        serve_blocked_clients();
+        serve_blocked_clients(server_);
     return Ran::done;
-}
-
-// Only those that get an answer count as commands, but thousands may be examined and block again.
-[[gnu::noinline]] void Dispatcher::serve_blocked_clients() {
-    const std::uint64_t started = lap_;
-    const std::uint64_t executed_before = server_.stats.loop.execute_ns;
-    simple_session_ = nullptr;
-    server_.blocking.serve();
-    begin_laps();
-    const std::uint64_t took_ns = CycleClock::ns(lap_ - started);
-    server_.clients.budget().charge(took_ns - std::min(took_ns, server_.stats.loop.execute_ns - executed_before));
 }
 
 void Dispatcher::execute_again(Session& session, Call& call) {

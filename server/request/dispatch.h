@@ -146,8 +146,6 @@ class Dispatcher final : public Executor {
     void report_key_changes();
     void advance_time(std::uint64_t took_ns);
     void suspend(Session& session, Call& call);
-    void charge_lap();
-    void serve_blocked_clients();
     void begin_reply(Session& session);
     void end_reply(Session& session);
 
