@@ -23,6 +23,15 @@ def code(reply):
     return reply.code if isinstance(reply, Error) else reply
 
 
+def detach(voter, port):
+    """REPLICAOF with an address outside the group, which a voter accepts only while its link is down."""
+    assert call(voter, "CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong") == "OK"
+    call(voter, "CLIENT", "KILL", "TYPE", "master")
+    wait_for(lambda: replication(voter)["master_link_status"] == "down")
+    assert call(voter, "REPLICAOF", "127.0.0.1", port) == "OK"
+    assert call(voter, "CONFIG", "SET", "masteruser", "", "masterauth", "") == "OK"
+
+
 def wait_until_ready(servers):
     wait_for(lambda: all(replication(server)["consistency_state"] == "ready" for server in servers), 30)
 

@@ -14,6 +14,7 @@ import pytest
 from faults import Writers, hurt, lost
 from group import QUICK, linked, replication, together
 from keel import free_port, info_of, keel_only, plain_only, wait_for
+from levels import detach
 from network import Network
 from resp import Error
 
@@ -212,8 +213,8 @@ def test_a_voter_does_not_follow_strangers(start):
     with servers[0].client() as c:
         c("SET", "k", 1), c("WAIT", 2, 25000)
     stranger = start(QUICK)
+    detach(servers[1], stranger.port)
     with servers[1].client() as c:
-        c("REPLICAOF", "127.0.0.1", stranger.port)
         wait_for(lambda: "group of voters" in replication(servers[1]).get("master_link_error", ""), 10)
         assert c("GET", "k") == b"1", "its data stays"
         c("CONFIG", "SET", "consistency-voters", 0)

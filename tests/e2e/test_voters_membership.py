@@ -12,6 +12,7 @@ import keel
 from clusters import agreed, cluster, fill, id_of, missing, order
 from group import QUICK, linked, replica_of, replication, together
 from keel import free_port, keel_only, plain_only, wait_for
+from levels import detach
 from surroundings import SmallDisk
 from test_voters import VOTERS, group, leads, promote, ready, state
 
@@ -279,8 +280,7 @@ def test_the_vote_of_a_restored_voter_does_not_count(start, tmp_path):
         wait_for(lambda: c.pipeline([["INCR", "n"], ["WAITAOF", 1, 2, 25000]])
                  and int(first.info("server")["uptime_in_seconds"]) >= since + 4, 20, 0.1)
         together(*servers)
-        with third.client() as d:
-            assert d("REPLICAOF", "127.0.0.1", free_port()) == "OK"
+        detach(third, free_port())
         assert c.pipeline([["SET", "late", 1], ["WAITAOF", 1, 1, 25000]]) == ["OK", [1, 1]]
     stop(first), stop(restored)
     shutil.rmtree(restored.file("appendonlydir"))
