@@ -8,12 +8,21 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/stream/lookup.h"
+#include "protocol/base/number.h"
 
 namespace keel {
 
 namespace {
 
 constexpr std::uint64_t kFeedMarginBytes = std::uint64_t{1} << 20;
+
+// GETEX or HGETEX without an option. That of HGETEX can also follow the fields.
+bool only_reads(const Call& call) {
+    const Bytes name = call.command->name();
+    if (name == "getex") return call.words.size() == 2;
+    return name == "hgetex" && equal_nocase(call.words[2], "fields") &&
+           parse_integer(call.words[3]) == std::ssize(call.words) - 4;
+}
 
 // For a key that the command writes.
 FeedGrowth growth_of_write(const Call& call, Use use) {
@@ -26,9 +35,7 @@ FeedGrowth growth_of_write(const Call& call, Use use) {
     const Bytes name = call.command->name();
     const bool only_erases = has(use, Use::erase) && !has(use, Use::insert | Use::update);
     if (only_erases && (has(use, Use::rm) || std::ranges::count(kKeyRemovals, name) != 0)) return FeedGrowth::none;
-    const bool only_reads =
-        (name == "getex" && call.words.size() == 2) || (name == "hgetex" && equal_nocase(call.words[2], "fields"));
-    if (only_reads || std::ranges::count(kConsumers, name) != 0) return FeedGrowth::none;
+    if (only_reads(call) || std::ranges::count(kConsumers, name) != 0) return FeedGrowth::none;
     return only_erases || std::ranges::count(kOtherRemovals, name) != 0 ? FeedGrowth::removal : FeedGrowth::update;
 }
 

@@ -307,6 +307,8 @@ GROWING = {
     "EXPIRE": ["EXPIRE order:string 1000", "PERSIST order:string"],
     "RENAME": ["RENAME order:string order:other", "RENAME order:other order:string"],
     "HEXPIRE": ["HEXPIRE order:hash 1000 FIELDS 1 f1"],
+    "HGETEX": ["HGETEX order:hash EX 1000 FIELDS 1 f1"],
+    "HGETEX with its option last": ["HGETEX order:hash FIELDS 1 f1 EX 1000"],
     "JSON.TOGGLE": ["JSON.TOGGLE order:json $.flag"],
     "XGROUP SETID": ["XGROUP SETID %s:stream group 0" % LONG_KEY],
     "LTRIM": ["LTRIM %s:list 0 -1" % LONG_KEY],
