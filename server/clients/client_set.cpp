@@ -137,8 +137,8 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
 
     std::size_t served = 0;
     for (; served < queued.size(); ++served) {
-        // Neither new input nor replicas use the budget of the queued clients, so the first always makes progress.
-        if (served == 0 || served == run_queue_.replicas()) {
+        // New input, each replica and the queued clients have a budget each, so the first client always makes progress.
+        if (served <= run_queue_.replicas()) {
             batch_.run();
             budget_.refill();
         }

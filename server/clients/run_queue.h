@@ -52,14 +52,13 @@ class RunQueue {
             replicas_ = serving_.size() - std::ranges::stable_partition(serving_, is_replica).size();
         return serving_;
     }
-    // How many of the connections of begin_turn() are replicas.
+    // How many of the connections of begin_turn() are replicas. They come first, and all must be served.
     [[nodiscard]] std::size_t replicas() const { return replicas_; }
 
     // The first `served` connections of begin_turn() were served.
     void end_turn(std::size_t served) {
         waiting_.insert(waiting_.begin(), serving_.begin() + static_cast<std::ptrdiff_t>(served), serving_.end());
         serving_.clear();
-        has_replicas_ |= served < replicas_;
         std::erase_if(waiting_, [](const Connection* connection) { return connection->buried; });
     }
 

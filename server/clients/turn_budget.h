@@ -6,8 +6,8 @@
 //   1. An iteration is short, whatever clients request. One connection produces and writes about kConnectionBytes of
 //      output in it, and at most kReadBytes of its pending input are executed.
 //   2. All connections together get `iteration-budget` of execution (or kInputBytes of requests): first those with new
-//      input, then as much again for those in the RunQueue. They get kOutputBytes of writing; short replies are exempt.
-//      The remaining work continues in the next iteration, which does not sleep.
+//      input, then as much again for each replica in the RunQueue, and for its clients together. They get kOutputBytes of
+//      writing; short replies are exempt. The remaining work continues in the next iteration, which does not sleep.
 //   3. The time is checked before every request, and the input before every connection, against counters that are kept
 //      anyway. A command is never interrupted, so a reply of many megabytes is produced in one iteration.
 #pragma once

@@ -4,6 +4,7 @@
 The tests count commands in one event-loop iteration. A busy machine only lowers that number.
 """
 import contextlib
+import re
 import select
 import socket
 import struct
@@ -102,6 +103,20 @@ def test_a_pipeline_finishes_while_other_clients_use_up_every_iteration(server, 
             if any([other.read(), other.read()][1] for other in others):
                 return
         pytest.fail("the pipeline was starved")
+
+
+def test_busy_replicas_do_not_starve_a_pipeline(start):
+    server = start({"repl-diskless-sync-delay": 0})
+    with server.client() as c, server.client() as first, server.client() as second:
+        for replica in (first, second):
+            replica.send("PSYNC", "?", -1)
+        wait_for(lambda: info_of(c, "replication")["connected_slaves"] == "2")
+        with stopped(server):
+            for replica in (first, second):
+                replica.send_raw(encode_all([SLEEP] * COUNT))
+            c.send_raw(encode_all([SLEEP, SLEEP, ["INFO", "commandstats"]]))
+        assert [c.read(), c.read()] == ["OK", "OK"]
+        assert int(re.search(rb"cmdstat_debug:calls=(\d+)", c.read())[1]) < FEW
 
 
 @pytest.mark.parametrize("config", [{}, THREADS], ids=["one-thread", "io-threads"])
