@@ -92,7 +92,9 @@ Status ReplicationCommands::replicaof(Context& cx) {
         cx.reply().simple("OK Already connected to specified master");
         return {};
     }
-    if (leaves_voters(server_.replicator.node(), address)) return kLeavesVoters;
+    // Sentinel reconfigures replicas in a transaction, and may know their primary by another address than the voters do.
+    const bool may_be_sentinel = server_.replicator.follows() && server_.dispatcher.is_nested();
+    if (!may_be_sentinel && leaves_voters(server_.replicator.node(), address)) return kLeavesVoters;
     settings.primary_host = address.host;
     settings.primary_port = address.port;
     server_.replicator.follow(address.host, address.port);

@@ -24,12 +24,9 @@ def code(reply):
 
 
 def detach(voter, port):
-    """REPLICAOF with an address outside the group, which a voter accepts only while its link is down."""
-    assert call(voter, "CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong") == "OK"
-    call(voter, "CLIENT", "KILL", "TYPE", "master")
-    wait_for(lambda: replication(voter)["master_link_status"] == "down")
-    assert call(voter, "REPLICAOF", "127.0.0.1", port) == "OK"
-    assert call(voter, "CONFIG", "SET", "masteruser", "", "masterauth", "") == "OK"
+    """Points a replica at an address outside its voter list. As Sentinel does, this needs a transaction."""
+    with voter.client() as c:
+        assert c.pipeline([["MULTI"], ["REPLICAOF", "127.0.0.1", port], ["EXEC"]])[-1] == ["OK"]
 
 
 def wait_until_ready(servers):
