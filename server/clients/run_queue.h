@@ -48,8 +48,10 @@ class RunQueue {
         serving_.clear();
         serving_.swap(waiting_);
         replicas_ = 0;
-        if (std::exchange(has_replicas_, false)) [[unlikely]]
-            replicas_ = serving_.size() - std::ranges::stable_partition(serving_, is_replica).size();
+        if (std::exchange(has_replicas_, false)) [[unlikely]] {
+            const auto first_client = std::stable_partition(serving_.begin(), serving_.end(), is_replica);
+            replicas_ = static_cast<std::size_t>(first_client - serving_.begin());
+        }
         return serving_;
     }
     // How many of the connections of begin_turn() are replicas. They come first, and all must be served.
