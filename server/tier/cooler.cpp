@@ -79,8 +79,11 @@ bool Cooler::cool(Database& db, Entry& entry) {
 
 // A small value is freed at once, which takes less time than serializing it did.
 void Cooler::replace_value(Entry& entry, const PendingValue& value) {
+    const Namespace* const space = shared_.keyspace.named_namespace(value.db->index(), value.key);
+    const std::uint64_t hot_charge = space == nullptr ? 0 : charge_of(entry);
     const Entry& cooled = *shared_.change_form(*value.db, {value.key, value.hash}, entry,
                                                value.blob.make_value(entry.type()), value.blob.is_large());
+    if (space != nullptr && charge_of(cooled) > hot_charge) shared_.allowances[space].note_tier_growth();
     const std::size_t key_bytes = cooled.allocated_bytes() + kIndexBytesPerKey * (cooled.has_deadline() ? 2 : 1);
     cooled_count_ = std::min(cooled_count_ + 1, cold::usage.keys());
     bytes_per_key_ += (static_cast<double>(key_bytes) - bytes_per_key_) / static_cast<double>(cooled_count_);

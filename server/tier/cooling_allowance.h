@@ -24,8 +24,9 @@ class CoolingAllowance {
         credit_bytes_ = std::min(credit_bytes_ + to_signed(bytes), to_signed(space.bytes() + bytes));
         if (is_read || credit_bytes_ > -max_debt_bytes(space) / 2) is_excused_ = true;
     }
-    // Compaction holds a value in memory until it is written again.
-    void note_relocated() { is_excused_ = true; }
+    // The tier's own work has enlarged the namespace. Compaction holds a value in memory until it is written again, and
+    // a blob can take more memory than its hot value, because the allocator rounds it up by as much as a quarter.
+    void note_tier_growth() { is_excused_ = true; }
     void note_cooled(const Namespace& space, std::int64_t bytes) {
         credit_bytes_ = std::max(credit_bytes_ - bytes, -max_debt_bytes(space));
         if (space.is_over_limit()) is_excused_ = true;  // it shrinks only when the values are compressed or written

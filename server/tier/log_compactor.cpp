@@ -122,7 +122,7 @@ void LogCompactor::queue_blob(const Record& record, const Key& key, Entry& entry
     Database& db = *databases_[record.database_id];
     db.change_form(key, entry, blob.make_value(entry.logical_type()));
     if (const Namespace* const space = shared_.keyspace.named_namespace(db.index(), key.text))
-        shared_.allowances[space].note_relocated();
+        shared_.allowances[space].note_tier_growth();
     writer_.add({&db, std::string{key.text}, key.hash, std::move(blob), true});
 }
 

@@ -454,7 +454,10 @@ def stopped(server):
 
 
 def info_of(client, section="everything"):
-    text = client("INFO", section)
+    return parse_info(client("INFO", section))
+
+
+def parse_info(text):
     assert not isinstance(text, Error), text
     pairs = (line.split(":", 1) for line in text.decode().split("\r\n") if ":" in line)
     return dict(pairs)

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Helpers for tests of namespaces."""
-from keel import info_of, wait_for
+from keel import info_of, parse_info, wait_for
 from resp import Error
 
 MB = 1024 * 1024
@@ -13,10 +13,14 @@ def start_with(start, *lines, config=None, **more):
 
 
 def usage(client):
-    """INFO namespaces: name -> field -> value."""
+    return parse_usage(client("INFO", "namespaces"))
+
+
+def parse_usage(info):
+    """The reply to INFO namespaces, as name -> field -> value."""
     def parse(line):
         return {name: int(value) if value.isdigit() else value for name, value in (pair.split("=") for pair in line.split(","))}
-    return {name.removeprefix("namespace_"): parse(line) for name, line in info_of(client, "namespaces").items()}
+    return {name.removeprefix("namespace_"): parse(line) for name, line in parse_info(info).items()}
 
 
 def wait_until_scanned(client):

@@ -21,9 +21,11 @@ def start_limited(start, policy, config=None, limit="1mb"):
 
 
 def check_fits(c, keys):
-    assert c("SET", "{move}new", 1) == "OK"
+    """A write runs only within the limit. Afterwards, values on their way to the disk can exceed it again for a while."""
+    written, info = c.pipeline([["MULTI"], ["SET", "{move}new", 1], ["INFO", "namespaces"], ["EXEC"]])[-1]
+    space = namespaces.parse_usage(info)["limited"]
+    assert written == "OK" and space["bytes"] < space["maxmemory"] + 1000
     assert (c("DBSIZE"), stat(c, "evicted_keys")) == (keys + 1, 0)
-    assert namespaces.usage(c)["limited"]["bytes"] < namespaces.usage(c)["limited"]["maxmemory"] + 1000
     namespaces.check(c)
 
 
@@ -84,6 +86,19 @@ def test_a_namespace_still_fits_after_a_read_of_a_large_collection(start, policy
         tiers.write(c, range(200))
         assert c("LINDEX", "{move}list", 7) == tiers.noise(7)
         check_fits(c, 201)
+
+
+def test_a_blob_that_is_larger_than_its_value_evicts_nothing(start):
+    """The namespace fits with the hot list, but not with its blob, which jemalloc rounds up to 1.5 MB."""
+    with start_limited(start, "allkeys-lru", {"tier-min-value": 5000}, limit="2mb").client() as c:
+        assert c("RPUSH", "{move}list", *map(tiers.noise, range(350))) == 350
+        tiers.cool_all(c)
+        tiers.write(c, range(150))
+        with tiers.fault(c, "WRITE-DELAY", 600_000):
+            assert c("LINDEX", "{move}list", 7) == tiers.noise(7)
+            keel.wait_for(lambda: stat(c, "tier_cooled_values") == 2)
+            assert (c("DBSIZE"), stat(c, "evicted_keys")) == (151, 0)
+        check_fits(c, 151)
 
 
 @pytest.mark.parametrize("policy", ["volatile-lru", "noeviction"])
