@@ -1,15 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "replication/consistency.h"
 
-#include <fmt/core.h>
-
 #include <utility>
 
 namespace keel::repl {
-
-namespace {
-constexpr Bytes kLevelsWord = "levels:";
-}  // namespace
 
 const std::string& Consistency::group() {
     if (!node_.leads()) return group_;
@@ -28,14 +22,9 @@ Reach Consistency::locate(const LogEnd& position) {
     return repl::locate(history_, position);
 }
 
-std::string Consistency::greeting() { return fmt::format("{}{} ", kLevelsWord, group()); }
-
-void Consistency::on_greeting(Bytes greeting) {
-    const std::size_t at = greeting.find(kLevelsWord);
-    has_heartbeats_ = at != Bytes::npos;
-    Bytes rest = has_heartbeats_ ? greeting.substr(at + kLevelsWord.size()) : Bytes{};
-    offered_ = take_word(rest, ' ');
-    if (!is_id(offered_)) offered_.clear();
+void Consistency::on_greeting(const VoterGreeting& greeting) {
+    has_heartbeats_ = greeting.data_group.has_value();
+    offered_ = greeting.data_group.value_or("");
 }
 
 // A candidate fetches from a voter that may not know its group after a restart.
@@ -44,14 +33,12 @@ void Consistency::on_synchronized() {
     is_unsupported_ = !has_heartbeats_ || !voters_.has_list();
 }
 
-void Consistency::on_list(Bytes text) {
-    const auto list = VoterList::parse(text);
-    if (list && has_heartbeats_) adopt_group(list->formed ? list->group : std::string{});
+void Consistency::on_list(const VoterList& list) {
+    if (has_heartbeats_) adopt_group(list.formed ? list.group : std::string{});
 }
 
-void Consistency::on_status(Bytes text) {
-    const Bytes group = text.substr(text.rfind(' ') + 1);
-    if (is_id(group) && has_heartbeats_) adopt_group(std::string{group});
+void Consistency::on_status(const GroupStatus& status) {
+    if (!status.group.empty() && has_heartbeats_) adopt_group(status.group);
 }
 
 // A replica of this one has the previous group from its handshake. If its snapshot has yet to begin, it would never see the

@@ -46,14 +46,12 @@ class Consistency {
         watermarks_.flush();
     }
 
-    // This server's word in the handshake reply.
-    [[nodiscard]] std::string greeting();
-    void on_greeting(Bytes greeting);
+    void on_greeting(const VoterGreeting& greeting);
     // The data is that of the primary that sent the greeting.
     void on_synchronized();
     // Control records of the stream (voter_group.h).
-    void on_list(Bytes text);
-    void on_status(Bytes text);
+    void on_list(const VoterList& list);
+    void on_status(const GroupStatus& status);
 
   private:
     void adopt_group(std::string group);

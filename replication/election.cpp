@@ -8,7 +8,6 @@
 
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
-#include "replication/history.h"
 
 namespace keel::repl {
 
@@ -129,50 +128,47 @@ std::string Election::missing() const {
     return out;
 }
 
-void Election::on_answer(const std::string& voter, Bytes line) {
+void Election::on_answer(const std::string& voter, const VoterAnswer& answer) {
     if (!active() || retry_us_ != 0) return;
     answered_us_[voter] = clock_.steady_us();
-    const Bytes word = take_word(line, ' ');
-    if (word == "+SYNCED") return synced_.merge(SyncedOffsets::parse(line));
-    if (word == "+PROMISE") return handle_vote(voter, line);
-    if (word == "-PROMISED") {
-        std::uint64_t epoch = 0;
-        if (read_epoch(line, epoch)) handle_rejection(epoch);
+    if (const auto* const synced = std::get_if<SyncedOffsets>(&answer)) return synced_.merge(*synced);
+    if (const auto* const granted = std::get_if<VoteGranted>(&answer)) return handle_vote(voter, *granted);
+    if (const auto* const rejected = std::get_if<VoteRejected>(&answer)) {
+        handle_rejection(rejected->voted_epoch);
         // Of two candidates that reject each other, the one with the lower id retries first.
         if (retry_us_ != 0 && voter < owner_.own_id()) retry_us_ += kFirstBackoffUs << rejections_;
         return;
     }
-    if (yielded_us_ != 0 && (word == "-INELIGIBLE" || word == "-ERR")) ineligible_.insert(voter);
-    if (yielded_us_ != 0 && word == "-ERR") older_releases_.insert(voter);
+    if (yielded_us_ != 0 && (has_code(answer, AnswerCode::ineligible) || is_error(answer))) ineligible_.insert(voter);
+    if (yielded_us_ != 0 && is_error(answer)) older_releases_.insert(voter);
     if (state_ != State::pre_vote) return;
-    if (word == "-LEADS") return handle_known_primary(voter, line);
-    if (word != "+WOULD") return;
+    if (const auto* const primary = std::get_if<KnownPrimary>(&answer)) return handle_known_primary(voter, *primary);
+    if (const auto* const granted = std::get_if<PreVoteGranted>(&answer)) handle_pre_vote(voter, granted->voters);
+}
+
+void Election::handle_pre_vote(const std::string& voter, const VoterList& voters) {
     votes_.try_emplace(voter);
-    if (const auto voters = VoterList::parse(line); voters && voters->place > voters_.place) {
-        learn(*voters);
+    if (voters.place > voters_.place) {
+        learn(voters);
         // The majority may now need a new voter, and the next round begins with this server's own list again.
         if (vote_count() < voters_.majority()) request_votes();
     }
     evaluate();
 }
 
-// <id> <epoch> <port>,<host> <voters>. The primary need not be a voter. Without a host it is the voter that answers.
-void Election::handle_known_primary(const std::string& voter, Bytes words) {
-    const std::string id{take_word(words, ' ')};
-    std::uint64_t epoch = 0;
-    if (!read_epoch(take_word(words, ' '), epoch)) return;
-    auto address = read_address(take_word(words, ' '));
+void Election::handle_known_primary(const std::string& voter, const KnownPrimary& primary) {
+    std::optional<Address> address = primary.address;
     const Voter* const sender = voters_.find(voter);
     if (address && address->host.empty() && sender != nullptr) address->host = owner_.address_of(*sender).host;
-    if (const auto voters = VoterList::parse(words)) learn(*voters);
+    learn(primary.voters);
     // This primary has voted for itself in a later epoch and given up. Only another election restores its majority.
-    if (id == owner_.own_id() && epoch < owner_.voted_epoch() && rules_.resumes_own_election) {
+    if (primary.id == owner_.own_id() && primary.epoch < owner_.voted_epoch() && rules_.resumes_own_election) {
         votes_.try_emplace(voter);
         return evaluate();
     }
-    if (!address || address->host.empty() || !is_id(id) || id == owner_.own_id()) return;
-    if (epoch < owner_.voted_epoch()) return owner_.report_higher_epoch({id, *address});
-    log_notice("{}:{} is the primary of epoch {}: replicating from it", address->host, address->port, epoch);
+    if (!address || address->host.empty() || primary.id.empty() || primary.id == owner_.own_id()) return;
+    if (primary.epoch < owner_.voted_epoch()) return owner_.report_higher_epoch({primary.id, *address});
+    log_notice("{}:{} is the primary of epoch {}: replicating from it", address->host, address->port, primary.epoch);
     cancel();
     owner_.follow(*address);
 }
@@ -186,23 +182,14 @@ bool Election::postpones_vote_of(const std::string& voter) const {
            clock_.steady_us() - round_began_us_ < kPostponedVoteUs && rules_.avoids_unreachable;
 }
 
-// <epoch> <epoch of its data> <offset> <flags: 1 recovering, 2 modified> <voters>
-void Election::handle_vote(const std::string& voter, Bytes words) {
-    std::uint64_t epoch = 0;
-    Vote vote;
-    const bool is_valid = read_epoch(take_word(words, ' '), epoch) &&
-                          read_epoch(take_word(words, ' '), vote.end.epoch) &&
-                          read_hex(take_word(words, ' '), vote.end.offset);
-    const Bytes flags = take_word(words, ' ');
-    vote.is_recovering = flags != "0" && flags != "2";
-    vote.is_modified = flags == "2" || flags == "3";
-    auto voters = VoterList::parse(words);
-    if (!is_valid || !voters || !is_candidate() || epoch != epoch_) return;
+void Election::handle_vote(const std::string& voter, const VoteGranted& granted) {
+    if (!is_candidate() || granted.epoch != epoch_) return;
+    const Vote& vote = granted.vote;
     if (state_ == State::catching_up) {  // too late to choose the source, but this voter may take over
         votes_.try_emplace(voter, vote);
         return;
     }
-    learn(*voters);  // a majority without a postponed vote may need the voters of its list
+    learn(granted.voters);  // a majority without a postponed vote may need the voters of its list
     if (postpones_vote_of(voter)) return;
     // This server has won the epoch before, and was restored from a disk that does not show it.
     if (vote.end.epoch >= epoch_) return handle_rejection(vote.end.epoch);

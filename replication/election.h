@@ -34,7 +34,7 @@
 
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
-#include "replication/voter_request.h"
+#include "replication/voter_messages.h"
 #include "replication/voters.h"
 
 namespace keel::repl {
@@ -73,13 +73,6 @@ struct VoterRules {
     bool remembers_lease = true;        // ... also after a restart
     bool confirms_echo = true;         // a primary answers a request for an echo only after a majority has confirmed it
     bool checks_token_history = true;  // a token is compared with the history, not only with its end
-};
-
-// What a voter reports with its vote.
-struct Vote {
-    LogEnd end;
-    bool is_recovering = false;
-    bool is_modified = false;  // by eviction, a local write or a failed command; its backlog is still exact
 };
 
 // The state of replication, as far as it matters to elections.
@@ -154,7 +147,7 @@ class Election {
     void observe_epoch(std::uint64_t epoch) { highest_epoch_ = std::max(highest_epoch_, epoch); }
     void on_own_vote_saved();
     void on_save_failed();
-    void on_answer(const std::string& voter, Bytes line);
+    void on_answer(const std::string& voter, const VoterAnswer& answer);
     // Several times a second, and after each answer.
     void tick();
 
@@ -190,9 +183,10 @@ class Election {
     void check_catch_up();
     void win();
     [[nodiscard]] bool postpones_vote_of(const std::string& voter) const;
-    void handle_vote(const std::string& voter, Bytes words);
+    void handle_pre_vote(const std::string& voter, const VoterList& voters);
+    void handle_vote(const std::string& voter, const VoteGranted& granted);
     void handle_rejection(std::uint64_t voted_epoch);
-    void handle_known_primary(const std::string& voter, Bytes words);
+    void handle_known_primary(const std::string& voter, const KnownPrimary& primary);
     void warn_of_missing_votes();
     [[nodiscard]] bool is_newer(const LogEnd& one, const LogEnd& other) const;
 

@@ -116,14 +116,17 @@ void Node::on_record(Bytes text) {
         voters_.timer().expect_stall(0);
     } else if (kind == "time") {
         replicas_.time_records().on_record(text);
-    } else if (kind == "voters") {
-        voters_.on_list(text);
-        consistency_.on_list(text);
+    } else if (kind == wire::kListRecord) {
+        const auto list = wire::parse_list_record(text);
+        if (!list) return;
+        voters_.on_list(*list);
+        consistency_.on_list(*list);
     } else if (kind == "echo") {
         consistency_.freshness().on_echo(text);
-    } else if (kind == "status") {
-        voters_.on_status(text);
-        consistency_.on_status(text);
+    } else if (kind == wire::kStatusRecord) {
+        const GroupStatus status = wire::parse_status_record(text);
+        voters_.on_status(status);
+        consistency_.on_status(status);
     } else if (kind == "settings") {
         host_.on_primary_profile(text, true);
     } else if (kind == "stall") {
@@ -242,7 +245,9 @@ std::string Node::greeting(Replica& replica) {
         out += fmt::format("moved:{},{} ", redirect_target_.port, redirect_target_.host);
     if (!replica.greeted_author) replica.greeted_author = author_word(link_.author());
     out += *replica.greeted_author;
-    return out + voters_.greeting() + consistency_.greeting() + chain_text(*this, identity_.node);
+    VoterGreeting own = voters_.greeting();
+    own.data_group = consistency_.group();
+    return out + wire::format_greeting(own) + chain_text(*this, identity_.node);
 }
 
 void Node::redirect_replicas(const Address& primary) {

@@ -27,6 +27,7 @@
 #include "replication/replicas.h"
 #include "replication/stream_reader.h"
 #include "replication/voter_group.h"
+#include "replication/voter_wire.h"
 
 namespace keel::repl {
 
@@ -167,7 +168,7 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
 
     // node_voters.cpp: ReplicaLink::Owner,
     [[nodiscard]] std::vector<std::string> abilities() const override;
-    bool accepts(Bytes greeting) override;
+    bool accepts(Bytes handshake_reply) override;
     void change_group(const Address& assigned);
     [[nodiscard]] std::optional<std::uint64_t> ack_epoch() const override { return voters_.ack_epoch(); }
     void extend_ack(Ack& ack) override;

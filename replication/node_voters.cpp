@@ -111,11 +111,12 @@ void Node::change_group(const Address& assigned) {
     follow(assigned);
 }
 
-bool Node::accepts(Bytes greeting) {
+bool Node::accepts(Bytes handshake_reply) {
+    const VoterGreeting greeting = wire::parse_greeting(handshake_reply);
     voters_.timer().forget_stalls();
     consistency_.on_greeting(greeting);
     if (fetches_) {  // it may have ended since it promised, and have less
-        const bool has_all = log_end_in(greeting) >= fetched_vote_.end;
+        const bool has_all = greeting.end >= fetched_vote_.end;
         if (!has_all) link_.refuse("the voter has less data than it reported with its vote");
         return has_all;
     }
@@ -128,7 +129,7 @@ bool Node::accepts(Bytes greeting) {
         change_group(*assigned);
         return false;
     }
-    if (voters_.switch_to_named_primary(greeting) || apply_redirect(greeting, link_, host_)) return false;
+    if (voters_.switch_to_named_primary(greeting) || apply_redirect(handshake_reply, link_, host_)) return false;
     const auto objection = voters_.accept_primary(greeting);
     if (objection) link_.refuse("cannot replicate from this primary: " + *objection);
     return !objection;

@@ -19,33 +19,14 @@ namespace {
 
 constexpr std::int64_t kOneSecondUs = 1'000'000;
 
-// The word after `name` in a handshake reply.
-std::optional<Bytes> find_word(Bytes text, Bytes name) {
-    const std::size_t at = text.find(name);
-    if (at == Bytes::npos) return std::nullopt;
-    text.remove_prefix(at + name.size());
-    return text.substr(0, text.find(' '));
-}
-
-std::optional<VoterList> list_in(Bytes greeting) {
-    return VoterList::parse(find_word(greeting, "voters:").value_or(Bytes{}));
-}
-
-std::string request_text(VoterRequest::Kind kind, std::uint64_t epoch, const Voter& to, const Voter& from,
-                         const VoterList& list) {
-    return VoterRequest{kind, epoch, to.id, from, list}.text();
+VoterRequest own_request(const VoterRecord& record, const VoterHost& host, VoterRequest::Kind kind, std::uint64_t epoch,
+                         const Voter& addressee) {
+    return {kind, epoch, addressee.id, {record.id, host.own_address()}, record.voters};
 }
 
 // A server that may have the data of another group stores the list without its place, until its link has come up. It then
 // belongs to the group, but has acknowledged nothing, and its data has no position, also in a backup of that moment.
 bool is_provisional(const VoterList& list) { return list.any() && list.place == LogEnd{}; }
-
-GroupState parse_group_state(Bytes word) {
-    for (const GroupState state : {GroupState::ready, GroupState::no_majority, GroupState::resigning}) {
-        if (word.size() == 1 && word.front() == static_cast<char>(state)) return state;
-    }
-    return GroupState::degraded;
-}
 
 }  // namespace
 
@@ -140,7 +121,7 @@ void VoterGroup::on_saved(const Status& saved) {
     file_.on_written(static_cast<bool>(saved));
     if (!active_) return;
     if (const Reply reply = std::exchange(probe_reply_, {}))
-        reply(saved ? "+READY" : "-MISCONF the replica cannot write its voter file");
+        reply({saved ? VoterAnswer{AnswerCode::ready} : DiskFailure{DiskFailure::Cause::voter_file}});
     if (!saved) {
         if (!had_failed)
             log_warning("Cannot write the voter file, so this server cannot vote: {}", saved.error().text());
@@ -164,34 +145,30 @@ void VoterGroup::adopt(const VoterList& voters) {
     file_.save();
 }
 
-void VoterGroup::on_list(Bytes text) {
-    const auto list = VoterList::parse(text);
-    if (!list) return;
+void VoterGroup::on_list(const VoterList& list) {
     if (!active_) {
-        primary_has_voters_ = list->any();
+        primary_has_voters_ = list.any();
         return;
     }
     // A partial resync may replay the lists of a previous group.
-    if (is_provisional(record_.voters) && list->group != record_.voters.group) return;
-    adopt(*list);
+    if (is_provisional(record_.voters) && list.group != record_.voters.group) return;
+    adopt(list);
     // The first list: until then epochs had no meaning.
-    if (list->place.epoch <= record_.epoch) return;
-    primary_epoch_ = list->place.epoch;
+    if (list.place.epoch <= record_.epoch) return;
+    primary_epoch_ = list.place.epoch;
     set_vote(primary_epoch_, {});
     file_.save();
 }
 
-void VoterGroup::on_status(Bytes text) {
+void VoterGroup::on_status(const GroupStatus& status) {
     if (!active_) {
         primary_has_voters_ = true;
         return;
     }
-    const GroupState state = parse_group_state(take_word(text, ' '));
-    if (state == GroupState::resigning && group_state_ != state) timer_.shorten(false);
-    group_state_ = state;
-    const Bytes offsets = take_word(text, ' ');
-    has_absent_voter_ = offsets.ends_with(kAbsentMark);
-    synced_.merge(SyncedOffsets::parse(offsets));
+    if (status.state == GroupState::resigning && group_state_ != status.state) timer_.shorten(false);
+    group_state_ = status.state;
+    has_absent_voter_ = status.has_absent_voter;
+    synced_.merge(status.synced);
     synced_.retain(record_.voters);
 }
 
@@ -207,7 +184,7 @@ void VoterGroup::note_address(const std::string& voter, const Address& address) 
         return;
     if (address.is_loopback() && !address_of(*candidate).is_loopback()) return;
     host_.send_to_voter({candidate->id, address_of(*candidate)},
-                        request_text(Kind::pre_vote, record_.epoch, *candidate, {voter, address}, record_.voters));
+                        {Kind::pre_vote, record_.epoch, candidate->id, {voter, address}, record_.voters});
 }
 
 Address VoterGroup::address_of(const Voter& voter) const {
@@ -220,23 +197,19 @@ Address VoterGroup::address_of(const Voter& voter) const {
 void VoterGroup::send(Kind kind, std::uint64_t epoch, const Voter& voter) {
     if (kind == Kind::pre_vote && node_.leads() && publisher_.leads_current_epoch())
         return send(Kind::rejoin, acks_.epoch(), voter);
-    host_.send_to_voter({voter.id, address_of(voter)},
-                        request_text(kind, epoch, voter, {record_.id, host_.own_address()}, record_.voters));
+    host_.send_to_voter({voter.id, address_of(voter)}, own_request(record_, host_, kind, epoch, voter));
 }
 
 void VoterGroup::report_higher_epoch(const Voter& primary) {
-    host_.send_to_voter(primary, request_text(Kind::higher_epoch, record_.epoch, primary,
-                                              {record_.id, host_.own_address()}, record_.voters));
+    host_.send_to_voter(primary, own_request(record_, host_, Kind::higher_epoch, record_.epoch, primary));
 }
 
-void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
-    if (!active_) return reply("-ERR this server is not a voter: it has `consistency-voters 0`");
-    const auto request = VoterRequest::parse(text);
-    if (!request) return reply("-ERR malformed voter request");
-    if (request->voter != record_.id) return reply("-ERR this server is not the voter that had this address");
+void VoterGroup::on_request(const std::optional<VoterRequest>& request, Bytes from, const Reply& reply) {
+    if (!active_) return reply({AnswerCode::not_a_voter});
+    if (!request) return reply({AnswerCode::malformed_request});
+    if (request->voter != record_.id) return reply({AnswerCode::wrong_voter});
     const VoterList& own = record_.voters;
-    if (own.any() && request->voters.group != own.group)
-        return reply("-ERR this server belongs to another group of voters");
+    if (own.any() && request->voters.group != own.group) return reply({AnswerCode::wrong_group});
     Address sender = request->sender.address;
     if (sender.host.empty()) sender.host = from;
     note_address(request->sender.id, sender);
@@ -244,13 +217,13 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
         case Kind::vote: return handle_vote_request(*request, sender, reply);
         case Kind::pre_vote:
             if (request->epoch == record_.epoch && request->sender.id == record_.candidate) timer_.note_candidate();
-            return reply(pre_vote_answer(request->sender.id));
+            return reply({pre_vote_answer(request->sender.id)});
         case Kind::rejoin:
             if (node_.is_loading() || node_.leads() || node_.has_primary_link() || record_.epoch > request->epoch) {
                 // Two primaries that no voter can connect to would depose each other forever.
                 const bool will_campaign =
                     !node_.leads() && !node_.has_primary_link() && candidacy() == Candidacy::automatic;
-                return reply(will_campaign ? "-NO" : pre_vote_answer(request->sender.id));
+                return reply({will_campaign ? AnswerCode::pre_vote_refused : pre_vote_answer(request->sender.id)});
             }
             timer_.forget_candidate();
             if (!node_.replicates_from(sender) || !rules_.ignores_lone_primary) follow(sender);
@@ -279,17 +252,17 @@ void VoterGroup::on_vote_message(Bytes text, Bytes from, const Reply& reply) {
                 node_.campaign_soon(Election::Reason::handover);
             break;
         case Kind::yield:
-        case Kind::resign: return reply(handle_yield(*request) ? "+OK" : "-INELIGIBLE");
+        case Kind::resign: return reply({handle_yield(*request) ? AnswerCode::ok : AnswerCode::ineligible});
         case Kind::health:
-            return reply(fmt::format("+VOTERS {:x}\r\n+FILE {}\r\n+HEALTH {}", settings_.replication.consistency_voters,
-                                     disk_.can_record_vote() ? "ok" : "failed", health_name(own_health())));
+            return reply({ConfiguredVoters{static_cast<std::uint64_t>(settings_.replication.consistency_voters)},
+                          VoterFileState{!disk_.can_record_vote()}, own_health()});
         case Kind::departure:
             if (request->epoch > acks_.epoch() && rules_.checks_departure_epoch) break;
             if (own.find(request->sender.id) != nullptr && rules_.removes_departed)
                 acks_.note_departure(request->sender.id);
             break;
     }
-    reply("+OK");
+    reply({AnswerCode::ok});
 }
 
 VoterHealth VoterGroup::own_health() const {
@@ -316,15 +289,15 @@ bool VoterGroup::handle_yield(const VoterRequest& request) {
 
 // Rewrites the voter file, as the election will have to.
 void VoterGroup::handle_transfer_probe(const Reply& reply) {
-    if (!host_.is_disk_writable()) return reply("-MISCONF the replica cannot write to its disk");
+    if (!host_.is_disk_writable()) return reply({DiskFailure{DiskFailure::Cause::data_files}});
     probe_reply_ = reply;
     file_.write();
 }
 
 void VoterGroup::handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply) {
-    if (node_.is_loading()) return reply("-LOADING this voter is loading a snapshot");
+    if (node_.is_loading()) return reply({AnswerCode::loading});
     const bool is_repeated = request.epoch == record_.epoch && request.sender.id == record_.candidate;
-    if (request.epoch <= record_.epoch && !is_repeated) return reply(fmt::format("-PROMISED {:x}", record_.epoch));
+    if (request.epoch <= record_.epoch && !is_repeated) return reply({VoteRejected{record_.epoch}});
     if (is_repeated && (node_.has_primary_link() || !file_.is_saved())) return;  // it has won, or is answered soon
     if (node_.leads()) {
         log_warning("Stepping down: {}:{} is a candidate for epoch {}", candidate.host, candidate.port, request.epoch);
@@ -344,37 +317,33 @@ void VoterGroup::handle_vote_request(const VoterRequest& request, const Address&
     for (const Voter& voter : request.voters.all) {
         const Voter seen{voter.id, address_of(voter)};
         if (is_repeated || seen == voter || voter.id == request.sender.id || !rules_.relays_vote_request) continue;
-        host_.send_to_voter(
-            seen, request_text(Kind::vote, request.epoch, seen, {request.sender.id, candidate}, request.voters));
+        host_.send_to_voter(seen, {Kind::vote, request.epoch, seen.id, {request.sender.id, candidate}, request.voters});
     }
     const bool is_restored =
         !has_list() && request.voters.formed && rules_.detects_foreign_disk;  // see accept_primary()
     file_.save([this, reply, epoch = request.epoch, vote = is_restored ? Vote{{}, true} : own_vote()] {
-        // A line of its own, which older releases ignore.
-        const std::string synced = synced_.empty() ? std::string{} : fmt::format("+SYNCED {}\r\n", synced_.text());
-        reply(fmt::format("{}+PROMISE {:x} {:x} {:x} {} {}", synced, epoch, vote.end.epoch, vote.end.offset,
-                          (vote.is_recovering ? 1 : 0) + (vote.is_modified ? 2 : 0), record_.voters.text()));
+        const VoteGranted granted{epoch, vote, record_.voters};
+        reply(synced_.empty() ? VoterReply{granted} : VoterReply{synced_, granted});
     });
 }
 
-std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
-    if (node_.leads() && state_as_primary() == GroupState::resigning) return "-NO";  // the others must be a majority
+VoterAnswer VoterGroup::pre_vote_answer(Bytes candidate) const {
+    constexpr AnswerCode kRefused = AnswerCode::pre_vote_refused;
+    if (node_.leads() && state_as_primary() == GroupState::resigning) return kRefused;  // the others must be a majority
     const bool leads = node_.leads() && !lacks_majority_;
     const bool is_primary_alone =
         group_state_ >= GroupState::no_majority && candidate != followed_ && rules_.ignores_lone_primary;
     const bool has_primary = node_.has_primary_link() && !is_primary_alone;
-    if (leads || (has_primary && !followed_.empty())) {
-        const Address at = leads ? host_.own_address() : node_.primary();
-        return fmt::format("-LEADS {} {:x} {},{} {}", leads ? record_.id : followed_,
-                           leads ? acks_.epoch() : primary_epoch_, at.port, at.host, record_.voters.text());
-    }
+    if (leads) return KnownPrimary{record_.id, acks_.epoch(), host_.own_address(), record_.voters};
+    if (has_primary && !followed_.empty())
+        return KnownPrimary{followed_, primary_epoch_, node_.primary(), record_.voters};
     // An election would restart a full resync, which might then never end. When it has ended, the primary needs a moment
     // to count that voter.
     const bool has_resynced =
         timer_.is_resync_recent() && (node_.leads() || node_.has_primary_link()) && rules_.waits_after_resync;
     const bool is_resyncing = link_status().is_resync_advancing() || acks_.is_resyncing(record_.voters);
     if (has_primary || is_resyncing || has_resynced || election_.is_candidate() || waits_for_other(candidate))
-        return "-NO";
+        return kRefused;
     // The candidate waits for this primary's BGSAVE to end, and no other voter could send it a snapshot.
     const auto is_waiting = [&](const Replica* replica) {
         return replica->voter == candidate && replica->state == Replica::State::waiting;
@@ -382,9 +351,9 @@ std::string VoterGroup::pre_vote_answer(Bytes candidate) const {
     const auto is_in_sync = [this](const Voter& voter) { return acks_.find_responsive(voter) != nullptr; };
     if (leading_epoch() != 0 && std::ranges::any_of(replicas_.all(), is_waiting) &&
         std::ranges::none_of(record_.voters.all, is_in_sync))
-        return "-NO";
-    if (!disk_.can_record_vote()) return "-NO";
-    return "+WOULD " + record_.voters.text();
+        return kRefused;
+    if (!disk_.can_record_vote()) return kRefused;
+    return PreVoteGranted{record_.voters};
 }
 
 // The candidate that has this server's vote needs time to win.
@@ -392,23 +361,21 @@ bool VoterGroup::waits_for_other(Bytes candidate) const {
     return record_.candidate != candidate && timer_.awaits_candidate();
 }
 
-void VoterGroup::on_answer(const std::string& voter, Bytes line) {
+void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) {
     const Voter* const successor = voter == transfer_.successor ? record_.voters.find(voter) : nullptr;
-    if (successor != nullptr && line == "+READY") {
+    if (successor != nullptr && has_code(answer, AnswerCode::ready)) {
         transfer_.successor.clear();
         return send(Kind::transfer, acks_.epoch(), *successor);
     }
-    if (successor != nullptr && line.starts_with("-MISCONF")) transfer_.refusal = line;
-    probes_.on_answer(voter, line);
+    const auto* const failure = std::get_if<DiskFailure>(&answer);
+    if (successor != nullptr && failure != nullptr) transfer_.refusal = failure->message;
+    probes_.on_answer(voter, answer);
     // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
-    Bytes words = line;
-    if (take_word(words, ' ') == "-LEADS" && take_word(words, ' ') != voter && rules_.ignores_lone_primary) {
-        std::uint64_t epoch = 0;
-        const bool is_current = read_epoch(take_word(words, ' '), epoch) && epoch == record_.epoch;
-        const auto address = read_address(take_word(words, ' '));
-        if (is_current && address && node_.replicates_from(*address)) return;
-    }
-    election_.on_answer(voter, line);
+    const auto* const primary = std::get_if<KnownPrimary>(&answer);
+    if (primary != nullptr && primary->id != voter && primary->epoch == record_.epoch && primary->address &&
+        node_.replicates_from(*primary->address) && rules_.ignores_lone_primary)
+        return;
+    election_.on_answer(voter, answer);
 }
 
 // ---- As a candidate
@@ -451,40 +418,36 @@ void VoterGroup::follow(const Address& primary) {
     node_.reconnect(0);
 }
 
-std::string VoterGroup::greeting() const {
-    if (!active_) return primary_has_voters_ && !node_.leads() ? "status:0 " : "";
-    const std::uint64_t epoch = node_.leads() ? acks_.epoch() : record_.epoch;
+VoterGreeting VoterGroup::greeting() const {
+    VoterGreeting out;
+    if (!active_) {
+        if (primary_has_voters_ && !node_.leads()) out.is_ready = false;
+        return out;
+    }
+    out.voter = record_.id;
+    out.epoch = node_.leads() ? acks_.epoch() : record_.epoch;
+    out.end = node_.log_end();
+    out.voters = record_.voters;
     // Voters replicate from the primary itself.
-    std::string leader = node_.has_primary_link() ? "leader:" + followed_ + " " : std::string{};
-    if (node_.has_primary_link() && has_absent_voter_) leader += fmt::format("{} ", kAbsentMark);
+    if (node_.has_primary_link()) out.primary = followed_;
+    out.has_absent_voter = node_.has_primary_link() && has_absent_voter_;
     // A primary sends a status record to each replica that comes online.
-    const Bytes status = !has_list()                                                     ? ""
-                         : node_.has_primary_link() && group_state_ == GroupState::ready ? "status:1 "
-                                                                                         : "status:0 ";
-    const LogEnd end = node_.log_end();
-    return fmt::format("{}{}voter:{} epoch:{:x} end:{:x},{:x} voters:{} ", leader, status, record_.id, epoch, end.epoch,
-                       end.offset, record_.voters.text());
+    if (has_list()) out.is_ready = node_.has_primary_link() && group_state_ == GroupState::ready;
+    return out;
 }
 
-LogEnd log_end_in(Bytes greeting) {
-    Bytes word = find_word(greeting, "end:").value_or(Bytes{});
-    LogEnd end;
-    const bool is_valid = read_epoch(take_word(word, ','), end.epoch) && read_hex(word, end.offset);
-    return is_valid ? end : LogEnd{};
-}
-
-bool VoterGroup::switch_to_named_primary(Bytes greeting) {
+bool VoterGroup::switch_to_named_primary(const VoterGreeting& greeting) {
     if (!active_) return false;
     // The sender has a link to the primary, so its list is the newer one.
-    const VoterList list = list_in(greeting).value_or(VoterList{});
+    const VoterList list = greeting.voters.value_or(VoterList{});
     const bool is_own_group = !is_from_other_group(greeting);
     const bool is_listed = is_voter() || list.find(record_.id) != nullptr;
     // A spare may replicate from a replica, unless that would take it back to older data: it may be a voter by now. It is
     // needed at the primary if the group lacks a voter.
-    const bool is_needed = find_word(greeting, "status:") == "0" || find_word(greeting, kAbsentMark);
-    const bool has_newer_data = has_list() && log_end_in(greeting) < node_.log_end();
+    const bool is_needed = !greeting.is_ready.value_or(true) || greeting.has_absent_voter;
+    const bool has_newer_data = has_list() && greeting.end < node_.log_end();
     if (!is_listed && !is_needed && !has_newer_data) return false;
-    const Bytes id = find_word(greeting, "leader:").value_or(Bytes{});
+    const std::string id = greeting.primary.value_or("");
     const Voter* const listed = is_own_group ? list.find(id) : nullptr;
     const Voter* const primary = listed != nullptr ? listed : record_.voters.find(id);
     if (primary == nullptr || primary->id == record_.id) return false;
@@ -494,36 +457,33 @@ bool VoterGroup::switch_to_named_primary(Bytes greeting) {
     return true;
 }
 
-bool VoterGroup::is_from_other_group(Bytes greeting) const {
-    if (!has_list()) return false;
-    const auto list = list_in(greeting);
-    return !list || list->group != record_.voters.group;
+bool VoterGroup::is_from_other_group(const VoterGreeting& greeting) const {
+    return has_list() && (!greeting.voters || greeting.voters->group != record_.voters.group);
 }
 
-std::optional<std::string> VoterGroup::accept_primary(Bytes greeting) {
+std::optional<std::string> VoterGroup::accept_primary(const VoterGreeting& greeting) {
     primary_epoch_ = 0;
     greeted_.reset();
-    followed_ = find_word(greeting, "voter:").value_or(Bytes{});
-    upstream_primary_ = find_word(greeting, "leader:").value_or(Bytes{});
-    const auto list = list_in(greeting);
-    const auto status = find_word(greeting, "status:");
-    group_state_ = status != "0" ? GroupState::ready : GroupState::degraded;  // older releases report no status
+    followed_ = greeting.voter;
+    upstream_primary_ = greeting.primary.value_or("");
+    const std::optional<VoterList>& list = greeting.voters;
+    group_state_ = greeting.is_ready.value_or(true) ? GroupState::ready : GroupState::degraded;
     if (!active_) {
-        primary_has_voters_ = status || (list && list->any());
+        primary_has_voters_ = greeting.is_ready.has_value() || (list && list->any());
         return std::nullopt;
     }
-    std::uint64_t epoch = 0;
-    const bool has_epoch = read_epoch(find_word(greeting, "epoch:").value_or(Bytes{}), epoch) && list;
+    const bool has_epoch = greeting.epoch && list;
     if (has_list() && (!has_epoch || is_from_other_group(greeting)))
         return "it does not belong to this server's group of voters. To leave the group: CONFIG SET consistency-voters "
                "0";
     if (!has_epoch) return std::nullopt;
+    const std::uint64_t epoch = *greeting.epoch;
     if (epoch < record_.epoch && has_list()) {
         if (is_id(followed_) && followed_ != record_.id) report_higher_epoch({followed_, node_.primary()});
         return fmt::format("its epoch is {}, and this server has voted in epoch {}", epoch, record_.epoch);
     }
     primary_epoch_ = epoch;
-    catch_up_ = log_end_in(greeting);
+    catch_up_ = greeting.end;
     greeted_ = *list;
     // A new server is in no list yet. One that is was restored from before it joined, and its data may be unrelated.
     const bool is_restored = list->formed && list->find(record_.id) != nullptr;
@@ -650,8 +610,7 @@ void VoterGroup::probe_voters() {
     for (const Voter& voter : probed.all) {
         const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
         if (replica != nullptr && probes_.begin_probe(voter, replica->session))
-            host_.send_to_voter(voter, request_text(Kind::health, acks_.epoch(), voter,
-                                                    {record_.id, host_.own_address()}, record_.voters));
+            host_.send_to_voter(voter, own_request(record_, host_, Kind::health, acks_.epoch(), voter));
     }
 }
 

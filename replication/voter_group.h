@@ -17,7 +17,8 @@
 //   6. No vote, not even its own, is reported or counted while a lease promise lasts.
 //
 // Not here: counting acknowledgements (voter_acks.h), probing voters (voter_probes.h), choosing the next voter
-// (membership.h), timeouts (election_timer.h), the primary's control records (voter_publisher.h).
+// (membership.h), timeouts (election_timer.h), the primary's control records (voter_publisher.h), the text
+// of messages (voter_wire.h).
 #pragma once
 
 #include <cstdint>
@@ -40,9 +41,6 @@
 
 namespace keel::repl {
 
-// Where a server's data ends, according to its handshake reply.
-[[nodiscard]] LogEnd log_end_in(Bytes greeting);
-
 // The election timeout that is configured, directly or for the cluster; 0: none.
 [[nodiscard]] std::int64_t election_timeout_ms(const Replication& settings, std::int64_t cluster_timeout_ms);
 
@@ -52,8 +50,8 @@ class VoterGroup final : private Election::Owner {
     using Host = VoterHost;
     using ClusterFailover = repl::ClusterFailover;
 
-    // Takes one line, or two that are separated by CRLF.
-    using Reply = std::function<void(const std::string& text)>;
+    // Called at most once for a request, possibly later.
+    using Reply = std::function<void(const VoterReply& reply)>;
 
     VoterGroup(Member& node, Host& host, const Replicas& replicas, const SettingsView& settings, const Clock& clock,
                Random& random);
@@ -88,13 +86,13 @@ class VoterGroup final : private Election::Owner {
 
     // ---- Input
 
-    // REPLCONF keel-voter. `from`: the sender's host, unless the request names one.
-    void on_vote_message(Bytes text, Bytes from, const Reply& reply);
-    void on_answer(const std::string& voter, Bytes line);
+    // REPLCONF keel-voter. No request: it was malformed. `from`: the sender's host, unless the request names one.
+    void on_request(const std::optional<VoterRequest>& request, Bytes from, const Reply& reply);
+    void on_answer(const std::string& voter, const VoterAnswer& answer);
     void on_saved(const Status& saved);
     // Control records of the stream.
-    void on_list(Bytes text);
-    void on_status(Bytes text);
+    void on_list(const VoterList& list);
+    void on_status(const GroupStatus& status);
     // A voter has contacted this server from this address, which may be newer than the list's.
     void note_address(const std::string& voter, const Address& address);
     // Several times a second.
@@ -103,13 +101,13 @@ class VoterGroup final : private Election::Owner {
     // ---- As a replica
 
     // This server's part of the handshake reply to a keel replica.
-    [[nodiscard]] std::string greeting() const;
+    [[nodiscard]] VoterGreeting greeting() const;
     // Returns true if the greeting names another server as primary, which this one replicates from now.
-    bool switch_to_named_primary(Bytes greeting);
+    bool switch_to_named_primary(const VoterGreeting& greeting);
     // This server has a voter list, and the sender does not belong to that group.
-    [[nodiscard]] bool is_from_other_group(Bytes greeting) const;
+    [[nodiscard]] bool is_from_other_group(const VoterGreeting& greeting) const;
     // Accepts the sender as primary, or returns why not.
-    [[nodiscard]] std::optional<std::string> accept_primary(Bytes greeting);
+    [[nodiscard]] std::optional<std::string> accept_primary(const VoterGreeting& greeting);
     // The epoch in which its acknowledgements count; none: they do not.
     [[nodiscard]] std::optional<std::uint64_t> ack_epoch() const;
     // The candidate that has this server's vote may synchronize from it, although it has no primary.
@@ -175,7 +173,7 @@ class VoterGroup final : private Election::Owner {
     void adopt(const VoterList& voters);
     void adopt_greeted_list();
     void release_votes();
-    [[nodiscard]] std::string pre_vote_answer(Bytes candidate) const;
+    [[nodiscard]] VoterAnswer pre_vote_answer(Bytes candidate) const;
     [[nodiscard]] bool waits_for_other(Bytes candidate) const;
     void handle_vote_request(const VoterRequest& request, const Address& candidate, const Reply& reply);
     [[nodiscard]] bool handle_yield(const VoterRequest& request);

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "replication/election.h"
+#include "replication/voter_wire.h"
 #include "replication/voters.h"
 
 namespace keel::repl {
@@ -31,7 +32,10 @@ class VoterMember {
     virtual void lead_epoch(std::uint64_t epoch) = 0;
     // Renumbers the epoch that this primary leads.
     virtual void raise_epoch(std::uint64_t epoch) = 0;
+    // Control records of the stream.
     virtual void write_record(const std::string& text) = 0;
+    void write_list(const VoterList& list) { write_record(wire::format_record(list)); }
+    void write_status(const GroupStatus& status) { write_record(wire::format_record(status)); }
     // Connects to the primary after this delay.
     virtual void reconnect(std::int64_t in_us) = 0;
     [[nodiscard]] virtual const Address& primary() const = 0;
@@ -52,8 +56,8 @@ class VoterHost {
     virtual ~VoterHost() = default;
     // Replaces the voter file durably. on_saved() follows.
     virtual void save_voter_record(const std::string& /*text*/) {}
-    // on_answer() may follow, once for each line of the reply.
-    virtual void send_to_voter(const Voter& /*voter*/, const std::string& /*request*/) {}
+    // on_answer() may follow, once for each answer of the reply.
+    virtual void send_to_voter(const Voter& /*voter*/, const VoterRequest& /*request*/) {}
     // Like REPLICAOF.
     virtual void switch_primary(const Address& /*primary*/) {}
     [[nodiscard]] virtual bool is_disk_writable() const { return true; }

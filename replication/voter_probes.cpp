@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "replication/voter_probes.h"
 
-#include "replication/history.h"
-
 namespace keel::repl {
 
 namespace {
@@ -12,18 +10,6 @@ constexpr std::int64_t kProbeTimeoutUs = 5'000'000;
 
 }  // namespace
 
-Bytes health_name(VoterHealth health) {
-    switch (health) {
-        case VoterHealth::unreachable: return "unreachable";
-        case VoterHealth::disk_error: return "disk-error";
-        case VoterHealth::modified: return "data-differs";
-        case VoterHealth::mismatch: return "settings-differ";
-        case VoterHealth::priority_zero: return "priority-0";
-        case VoterHealth::ok: break;
-    }
-    return "ok";
-}
-
 bool VoterProbes::begin_probe(const Voter& voter, std::uint64_t session) {
     Probe& probe = probes_[voter.id];
     if (probe.address != voter.address || probe.session != session) probe = {voter.address, session};
@@ -32,27 +18,22 @@ bool VoterProbes::begin_probe(const Voter& voter, std::uint64_t session) {
     return true;
 }
 
-void VoterProbes::on_answer(const std::string& voter, Bytes line) {
+void VoterProbes::on_answer(const std::string& voter, const VoterAnswer& answer) {
     const auto found = probes_.find(voter);
     if (found == probes_.end()) return;
     Probe& probe = found->second;
-    if (line.starts_with("-NOAUTH") || line.starts_with("-NOPERM")) {
+    if (has_code(answer, AnswerCode::access_denied)) {
         probe.health = VoterHealth::unreachable;
         probe.next_us = clock_.steady_us() + kProbeTimeoutUs;  // each refusal is logged
         return;
     }
-    const bool is_older_release =
-        line == "-ERR what a voter is asked has another form" || line == "-ERR malformed voter request";
-    const Bytes word = take_word(line, ' ');
-    if (word == "+VOTERS" && !read_hex(line, probe.configured_voters)) probe.configured_voters = 0;
-    if (word == "+FILE") probe.has_failed_file = line != "ok";
-    if (word != "+HEALTH" && !is_older_release) return;
+    if (const auto* const voters = std::get_if<ConfiguredVoters>(&answer)) probe.configured_voters = voters->count;
+    if (const auto* const file = std::get_if<VoterFileState>(&answer)) probe.has_failed_file = file->has_failed;
+    const auto* const health = std::get_if<VoterHealth>(&answer);
+    const bool is_older_release = has_code(answer, AnswerCode::malformed_request);
+    if (health == nullptr && !is_older_release) return;
     probe.answered_us = clock_.steady_us();
-    probe.health = VoterHealth::ok;
-    for (const VoterHealth health :
-         {VoterHealth::disk_error, VoterHealth::modified, VoterHealth::mismatch, VoterHealth::priority_zero}) {
-        if (line == health_name(health)) probe.health = health;
-    }
+    probe.health = health != nullptr ? *health : VoterHealth::ok;
 }
 
 void VoterProbes::retain(const VoterList& list) {

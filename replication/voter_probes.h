@@ -3,11 +3,8 @@
 // The primary's periodic check that each voter could take part in an election.
 //
 // Acknowledgements do not show that: they use the connection that the voter opened, whereas a candidate connects to the
-// voter's listed address and authenticates with `masterauth`. A probe takes that path, and its reply has the voter's state:
-//
-//     +VOTERS <its consistency-voters>      older releases neither send nor read this line
-//     +FILE ok|failed                       its voter file
-//     +HEALTH <name>
+// voter's listed address and authenticates with `masterauth`. A probe takes that path, and its reply has the
+// voter's ConfiguredVoters, VoterFileState and VoterHealth. Older releases send only the last, or an error.
 #pragma once
 
 #include <cstdint>
@@ -15,21 +12,9 @@
 #include <string>
 
 #include "protocol/base/clock.h"
-#include "replication/voters.h"
+#include "replication/voter_messages.h"
 
 namespace keel::repl {
-
-enum class VoterHealth : std::uint8_t {
-    unreachable,
-    disk_error,     // cannot record a vote
-    modified,       // votes, but has evicted keys or accepted writes of its own
-    mismatch,       // votes, but its settings would corrupt data if it were the primary
-    priority_zero,  // votes, but starts no election
-    ok,
-};
-
-// The name in the reply to a probe and in INFO.
-[[nodiscard]] Bytes health_name(VoterHealth health);
 
 class VoterProbes {
   public:
@@ -37,7 +22,7 @@ class VoterProbes {
 
     // Returns true if the caller must send a probe now. `session` identifies the voter's replication connection.
     [[nodiscard]] bool begin_probe(const Voter& voter, std::uint64_t session);
-    void on_answer(const std::string& voter, Bytes line);
+    void on_answer(const std::string& voter, const VoterAnswer& answer);
     // Forgets the servers that are not in the list.
     void retain(const VoterList& list);
     [[nodiscard]] VoterHealth health(const Voter& voter) const;

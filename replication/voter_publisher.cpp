@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "replication/voter_publisher.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -60,7 +58,7 @@ Membership VoterPublisher::membership() const {
 void VoterPublisher::publish(VoterList list) {
     KEEL_CHECK(deps_.node.leads());
     deps_.record.voters = std::move(list);
-    deps_.node.write_record("voters " + deps_.record.voters.text());
+    deps_.node.write_list(deps_.record.voters);
     deps_.host.request_fsync();  // see maybe_change_list()
     list_offset_ = deps_.node.log_end().offset;
     listed_us_ = deps_.clock.steady_us();
@@ -160,7 +158,7 @@ void VoterPublisher::maybe_publish_status(GroupState state) {
         may_lack_list = may_lack_list ||
                         ((is_spare || replica->epoch != deps_.acks.epoch()) && replica->connected_us <= listed_us_);
     }
-    if (may_lack_list && audience != status_.audience) deps_.node.write_record("voters " + deps_.record.voters.text());
+    if (may_lack_list && audience != status_.audience) deps_.node.write_list(deps_.record.voters);
     const std::vector<Voter>& all = deps_.record.voters.all;
     const auto is_absent = [this](const Voter& voter) {
         return voter.id != deps_.record.id && deps_.acks.is_absent(voter);
@@ -173,9 +171,8 @@ void VoterPublisher::maybe_publish_status(GroupState state) {
         return;
     status_.state = state;
     status_.audience = audience;
-    deps_.node.write_record(fmt::format("status {} {};{} {}", static_cast<char>(state), deps_.synced.text(),
-                                        has_absent_voter ? kAbsentMark : Bytes{},
-                                        deps_.record.voters.formed ? Bytes{deps_.record.voters.group} : Bytes{}));
+    const VoterList& list = deps_.record.voters;
+    deps_.node.write_status({state, deps_.synced, has_absent_voter, list.formed ? list.group : std::string{}});
     status_.offset = deps_.node.log_end().offset;
 }
 

@@ -2,9 +2,8 @@
 //
 // The primary of a voter group writes two kinds of control records to the stream. Older releases ignore the second.
 //
-//     voters <list>                        the voter list; the first one is made when enough replicas are in sync
-//     status <state> <offsets>; <group>    a GroupState; what each voter has fsynced; the group's id, for a replica whose
-//                                          snapshot has skipped the list
+//     VoterList      the first one is made when enough replicas are in sync
+//     GroupStatus    the group's state, and what each voter has fsynced
 #pragma once
 
 #include <cstdint>
@@ -15,17 +14,6 @@
 #include "replication/voter_host.h"
 
 namespace keel::repl {
-
-// The values are those of the status record. Older releases read the last two as degraded.
-enum class GroupState : char {
-    degraded = '0',
-    ready = '1',
-    no_majority = '2',
-    resigning = '3',  // the primary's disk has failed, and it cannot connect to the voters to hand over
-};
-
-// In a status record and a handshake reply. A group of five is `ready` without one voter, but needs a spare to replace it.
-inline constexpr Bytes kAbsentMark = "voter-absent";
 
 class VoterPublisher {
   public:

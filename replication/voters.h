@@ -94,9 +94,4 @@ struct VoterRecord {
     [[nodiscard]] static std::optional<VoterRecord> parse(Bytes text);
 };
 
-// Whether a request between voters is a pre-vote, a vote, or the probe before a FAILOVER.
-[[nodiscard]] inline bool precedes_failover(Bytes request) {
-    return request.starts_with("try ") || request.starts_with("ask ") || request.starts_with("ready ");
-}
-
 }  // namespace keel::repl

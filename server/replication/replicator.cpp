@@ -443,7 +443,7 @@ repl::Address Replicator::Parts::own_address() const {
 }
 
 void Replicator::on_vote_message(Session& session, Bytes question) {
-    if (node().voters().is_voter() && repl::precedes_failover(question)) parts_->primary.hurry();
+    if (node().voters().is_voter() && repl::wire::precedes_failover(question)) parts_->primary.hurry();
     parts_->voters.on_vote_message(session, question);
 }
 

@@ -116,7 +116,9 @@ struct Replicator::Parts final : repl::Node::Host {
     // ---- ... and to voters
 
     void save_voter_record(const std::string& text) override { voters.save(text); }
-    void send_to_voter(const repl::Voter& voter, const std::string& question) override { voters.ask(voter, question); }
+    void send_to_voter(const repl::Voter& voter, const repl::VoterRequest& request) override {
+        voters.ask(voter, request);
+    }
     void switch_primary(const repl::Address& primary) override;
     [[nodiscard]] repl::Address own_address() const override;
     void request_fsync() override {

@@ -9,6 +9,7 @@
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
 #include "protocol/base/random.h"
+#include "replication/voter_wire.h"
 #include "server/session/sessions.h"
 
 namespace keel {
@@ -77,17 +78,19 @@ void VoterIo::close() {
         log_warning("Cannot record the clean shutdown in the voter file: {}", saved.error().text());
 }
 
-void VoterIo::ask(const repl::Voter& voter, const std::string& question) {
-    links_.ask(voter, question, deps_.clock.steady_us());
+void VoterIo::ask(const repl::Voter& voter, const repl::VoterRequest& request) {
+    links_.ask(voter, request, deps_.clock.steady_us());
 }
 
 void VoterIo::on_vote_message(Session& session, Bytes question) {
     const Bytes from = host_part(session.peer_address);
-    node_.voters().on_vote_message(question, from, [this, id = session.id](const std::string& line) {
+    const auto request = repl::wire::parse_request(question);
+    node_.voters().on_request(request, from, [this, id = session.id](const repl::VoterReply& reply) {
         Session* const asker = deps_.clients.find(id);
         if (asker == nullptr || asker->closing) return;
-        if (line.find("+PROMISE ") != std::string::npos) asker->output.append(std::string{kVoteCapability} + "\r\n");
-        asker->output.append(line + "\r\n");
+        if (std::holds_alternative<repl::VoteGranted>(reply.back()))
+            asker->output.append(std::string{kVoteCapability} + "\r\n");
+        asker->output.append(repl::wire::format_reply(reply) + "\r\n");
         deps_.clients.wrote_to(*asker);
     });
 }

@@ -31,7 +31,7 @@ class VoterIo {
     void close();
 
     void save(const std::string& text) { file_.save(text); }
-    void ask(const repl::Voter& voter, const std::string& question);
+    void ask(const repl::Voter& voter, const repl::VoterRequest& request);
     // REPLCONF keel-voter. The reply may be sent later.
     void on_vote_message(Session& session, Bytes question);
     // Once per event-loop iteration.

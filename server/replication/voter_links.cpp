@@ -10,6 +10,7 @@
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/voter_group.h"
+#include "replication/voter_wire.h"
 #include "server/net/dialer.h"
 #include "server/replication/older_voters.h"
 
@@ -19,7 +20,7 @@ VoterLinks::VoterLinks(Dialer& dialer, const Replication& settings) : dialer_(di
 
 VoterLinks::~VoterLinks() = default;
 
-void VoterLinks::ask(const repl::Voter& voter, const std::string& question, std::int64_t now_us) {
+void VoterLinks::ask(const repl::Voter& voter, const repl::VoterRequest& request, std::int64_t now_us) {
     Connection& connection = connections_[voter.id];
     constexpr int kMaxUnanswered = 4;
     constexpr std::int64_t kSilenceUs = 2'000'000;
@@ -40,18 +41,19 @@ void VoterLinks::ask(const repl::Voter& voter, const std::string& question, std:
     }
     connection.asked_us = now_us;
     ++connection.unanswered;
-    append_request(out, {"REPLCONF", "keel-voter", question});
+    append_request(out, {"REPLCONF", "keel-voter", repl::wire::format_request(request)});
     connection.link->send(std::move(out));
 }
 
 void VoterLinks::read_answers(repl::VoterGroup& group, OlderVoters& older) {
-    std::vector<std::pair<std::string, std::string>> answers;  // an answer may lead to new questions
+    using repl::wire::LineRole;
+    std::vector<std::pair<std::string, repl::VoterAnswer>> answers;  // an answer may lead to new questions
     for (auto& [id, connection] : connections_) {
         while (connection.link != nullptr) {
             const Bytes received = connection.link->received();
             const std::size_t end = received.find("\r\n");
             if (end == Bytes::npos) break;
-            std::string line{received.substr(0, end)};
+            const std::string line{received.substr(0, end)};
             connection.link->consume(end + 2);
             if (connection.skipped > 0) {
                 --connection.skipped;
@@ -61,22 +63,21 @@ void VoterLinks::read_answers(repl::VoterGroup& group, OlderVoters& older) {
             } else if (line == kVoteCapability) {
                 connection.has_capability = true;
             } else {
-                if (line.starts_with("+PROMISE ")) older.note_release(id, !connection.has_capability);
-                const bool continues =
-                    line.starts_with("+SYNCED") || line.starts_with("+VOTERS") || line.starts_with("+FILE");
-                if (!continues) connection.unanswered = std::max(connection.unanswered - 1, 0);
-                if (line.starts_with("-NOAUTH") || line.starts_with("-NOPERM")) {
+                const LineRole role = repl::wire::role_of(line);
+                if (role == LineRole::vote) older.note_release(id, !connection.has_capability);
+                if (role != LineRole::continued) connection.unanswered = std::max(connection.unanswered - 1, 0);
+                if (role == LineRole::access_denied) {
                     log_warning("Voter {}:{} refuses to answer: {} (`masterauth`, `masteruser`)",
                                 connection.address.host, connection.address.port, line);
                     connection.link.reset();  // the settings may be right next time
                 }
                 // Another server has this address. The next question resolves the voter's host name again.
-                if (line.starts_with("-ERR") || line.starts_with("-DENIED")) connection.link.reset();
-                answers.emplace_back(id, std::move(line));
+                if (role == LineRole::wrong_server) connection.link.reset();
+                answers.emplace_back(id, repl::wire::parse_answer(line));
             }
         }
     }
-    for (const auto& [id, line] : answers) group.on_answer(id, line);
+    for (const auto& [id, answer] : answers) group.on_answer(id, answer);
 }
 
 void VoterLinks::close_idle(std::int64_t now_us) {

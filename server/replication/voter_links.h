@@ -13,7 +13,7 @@
 #include <memory>
 #include <string>
 
-#include "replication/voters.h"
+#include "replication/voter_messages.h"
 
 namespace keel {
 
@@ -32,7 +32,7 @@ class VoterLinks {
     VoterLinks(const VoterLinks&) = delete;
     VoterLinks& operator=(const VoterLinks&) = delete;
 
-    void ask(const repl::Voter& voter, const std::string& question, std::int64_t now_us);
+    void ask(const repl::Voter& voter, const repl::VoterRequest& request, std::int64_t now_us);
     // Once a turn: passes answers on.
     void read_answers(repl::VoterGroup& group, OlderVoters& older);
     // Several times a second.

@@ -5,7 +5,8 @@
 //     ?question   !answer of voter   >greeting of a primary   +list in the stream   s the record is saved   t time passes
 //     =status record                                                                l it is told to lead
 //
-// It never promises an epoch twice, and what it would write to its disk can be read again.
+// It never promises an epoch twice, and what it would write to its disk can be read again. Each line passes through the
+// parser of its kind, and a request or a vote stays the same when it is formatted and parsed again.
 #include <cstdint>
 #include <map>
 #include <string>
@@ -14,11 +15,28 @@
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "replication/node.h"
+#include "replication/voter_wire.h"
 #include "tests/sim/model_data.h"
 
 using namespace keel;
+namespace wire = repl::wire;
 
 namespace {
+
+// Each parse removes one pair of brackets from a host.
+bool has_nested_brackets(Bytes text) { return text.find("[[") != Bytes::npos; }
+
+repl::VoterAnswer checked_answer(Bytes line) {
+    repl::VoterAnswer answer = wire::parse_answer(line);
+    const auto* const code = std::get_if<repl::AnswerCode>(&answer);
+    if (code != nullptr && *code >= repl::AnswerCode::other_error) return answer;  // never sent
+    const std::string text = wire::format_reply({answer});
+    KEEL_CHECK(wire::parse_answer(text).index() == answer.index());
+    KEEL_CHECK(wire::role_of(text) == wire::role_of(line) || wire::role_of(line) == wire::LineRole::other);
+    if (std::holds_alternative<repl::VoteGranted>(answer) && !has_nested_brackets(line))
+        KEEL_CHECK(wire::parse_answer(text) == answer);
+    return answer;
+}
 
 class Voter final : public repl::Node::Host {
   public:
@@ -40,11 +58,14 @@ class Voter final : public repl::Node::Host {
         switch (kind) {
             case '?': ask(line); break;
             case '!':
-                voters.on_answer(std::string(40, line.starts_with('c') ? 'c' : 'b'), line.substr(line.empty() ? 0 : 1));
+                voters.on_answer(std::string(40, line.starts_with('c') ? 'c' : 'b'),
+                                 checked_answer(line.substr(line.empty() ? 0 : 1)));
                 break;
-            case '>': static_cast<void>(voters.accept_primary(line)); break;
-            case '+': voters.on_list(line); break;
-            case '=': voters.on_status(line); break;
+            case '>': static_cast<void>(voters.accept_primary(wire::parse_greeting(line))); break;
+            case '+':
+                if (const auto list = wire::parse_list_record(line)) voters.on_list(*list);
+                break;
+            case '=': voters.on_status(wire::parse_status_record(line)); break;
             case 's': voters.on_saved({}); break;
             case 'l': node_.lead(); break;
             default: clock_.advance_ms(300); node_.tick();
@@ -72,16 +93,17 @@ class Voter final : public repl::Node::Host {
     void switch_primary(const repl::Address& primary) override { node_.follow(primary); }
 
   private:
-    // <verb> <epoch> <voter> <candidate>,...: an epoch is promised to one candidate only.
-    void ask(Bytes question) {
-        Bytes rest = question;
-        for (int i = 0; i < 3; ++i) static_cast<void>(repl::take_word(rest, ' '));
-        node_.voters().on_vote_message(question, "peer",
-                                       [this, by = std::string{repl::take_word(rest, ',')}](Bytes reply) {
-                                           if (repl::take_word(reply, ' ') != "+PROMISE") return;
-                                           const auto [at, fresh] = promised_.emplace(repl::take_word(reply, ' '), by);
-                                           KEEL_CHECK(fresh || at->second == by);
-                                       });
+    // An epoch is promised to one candidate only.
+    void ask(Bytes text) {
+        const auto request = wire::parse_request(text);
+        if (request && !has_nested_brackets(text))
+            KEEL_CHECK(wire::parse_request(wire::format_request(*request)) == request);
+        const std::string candidate = request ? request->sender.id : "";
+        node_.voters().on_request(request, "peer", [this, candidate](const repl::VoterReply& reply) {
+            KEEL_CHECK(!wire::format_reply(reply).empty());
+            const auto* const granted = std::get_if<repl::VoteGranted>(&reply.back());
+            if (granted != nullptr) KEEL_CHECK(promised_.emplace(granted->epoch, candidate).first->second == candidate);
+        });
     }
     static const SettingsView& settings() {
         static const Settings all = [] {
@@ -95,7 +117,7 @@ class Voter final : public repl::Node::Host {
     ManualClock clock_;
     Random random_{1};
     sim::ModelData data_;
-    std::map<std::string, std::string> promised_;
+    std::map<std::uint64_t, std::string> promised_;
     repl::Node node_;
 };
 

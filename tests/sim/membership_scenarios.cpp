@@ -201,7 +201,7 @@ void Group::play_hung_pre_vote() {
                                      {record.id, address_of(candidate)},
                                      record.voters};
     std::string answer;
-    voter.on_vote_message(request.text(), "sim", [&answer](const std::string& text) { answer = text; });
+    voter.on_request(request, "sim", [&](const repl::VoterReply& reply) { answer = repl::wire::format_reply(reply); });
     if (answer != "-NO") fail("a voter with a hung disk answers a pre-vote with " + answer);
 }
 

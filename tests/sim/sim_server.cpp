@@ -282,13 +282,14 @@ void SimServer::save_voter_record(const std::string& text) {
     recorded_us_ += 1'000'000;
 }
 
-void SimServer::send_to_voter(const repl::Voter& voter, const std::string& question) {
+void SimServer::send_to_voter(const repl::Voter& voter, const repl::VoterRequest& request) {
     // VoterLinks replaces a connection after a few requests without a reply.
     constexpr std::int64_t kReconnectUs = 4'000'000;
     const int to = group_.number_at(voter.address);
     if (to < 0) return;
     const bool is_open = answered_us_.contains(to) && group_.clock().steady_us() - answered_us_[to] < kReconnectUs;
-    if (is_open || group_.can_connect(number_, to)) group_.post(number_, to, false, question);
+    if (is_open || group_.can_connect(number_, to))
+        group_.post(number_, to, false, repl::wire::format_request(request));
 }
 
 void SimServer::on_letter(int from, bool is_answer, const std::string& text) {
@@ -298,14 +299,14 @@ void SimServer::on_letter(int from, bool is_answer, const std::string& text) {
         const std::size_t space = text.find(' ');
         for (Bytes lines = Bytes{text}.substr(space + 1); !lines.empty();) {
             Bytes line = repl::take_word(lines, '\n');
-            node_->voters().on_answer(text.substr(0, space), repl::take_word(line, '\r'));
+            node_->voters().on_answer(text.substr(0, space), repl::wire::parse_answer(repl::take_word(line, '\r')));
         }
         return;
     }
-    node_->voters().on_vote_message(text, "sim",
-                                    [this, from, id = node_->voters().record().id](const std::string& line) {
-                                        group_.post(number_, from, true, id + " " + line);
-                                    });
+    const auto send_reply = [this, from, id = node_->voters().record().id](const repl::VoterReply& reply) {
+        group_.post(number_, from, true, id + " " + repl::wire::format_reply(reply));
+    };
+    node_->voters().on_request(repl::wire::parse_request(text), "sim", send_reply);
 }
 
 // ---- FAILOVER

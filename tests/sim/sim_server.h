@@ -164,7 +164,7 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host {
     [[nodiscard]] bool is_disk_writable() const override { return disk_ != Disk::full; }
     [[nodiscard]] bool is_fsync_pending() const override { return aof_ && disk_ == Disk::hung; }
     void save_voter_record(const std::string& text) override;
-    void send_to_voter(const repl::Voter& voter, const std::string& question) override;
+    void send_to_voter(const repl::Voter& voter, const repl::VoterRequest& request) override;
     void switch_primary(const repl::Address& primary) override { follow(primary); }
     [[nodiscard]] repl::Address own_address() const override { return address_; }
     [[nodiscard]] const repl::VoterRules& voter_rules() const override { return rules_; }
