@@ -18,6 +18,7 @@
 #include "conf/key_prefix.h"
 #include "conf/near_name.h"
 #include "conf/parameters.h"
+#include "conf/redaction.h"
 #include "conf/settings.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
@@ -97,7 +98,7 @@ class Config::Reader {
     }
 
     Status directive(const std::string& name, std::span<const std::string> values, Bytes line, std::size_t number) {
-        config_.spot_ = {std::string{line}, place(number)};
+        config_.spot_ = {RedactedLine{line}.text(), place(number)};
         return config_.directive(name, values, source_);
     }
 
@@ -122,8 +123,9 @@ class Config::Reader {
     Status located(Status failed, Bytes line, std::size_t number) const {
         const Bytes why = failed.error().text();
         if (why.starts_with('\n')) return failed;
+        const RedactedLine shown{line};
         return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\nReading {}\n>>> '{}'\n{}\n", config_.product_,
-                                 place(number), line, why)};
+                                 place(number), shown.text(), shown.redact_error(why))};
     }
 
     [[nodiscard]] std::string place(std::size_t number) const {
@@ -221,7 +223,8 @@ Status Config::load_module(Bytes path, std::span<const std::string> arguments) {
     for (std::size_t i = 0; i < arguments.size(); i += 2) {
         const Parameter* const parameter = find_parameter(builtin->parameter_for(arguments[i]));
         if (parameter == nullptr || i + 1 == arguments.size()) {
-            add_note(fmt::format("The argument '{}' of 'loadmodule {}' is ignored.", arguments[i], path));
+            const Bytes shown = i > 0 && suggests_secret(arguments[i - 1]) ? kRedactedText : Bytes{arguments[i]};
+            add_note(fmt::format("The argument '{}' of 'loadmodule {}' is ignored.", shown, path));
             const bool is_flag = i + 1 < arguments.size() && !builtin->parameter_for(arguments[i + 1]).empty();
             if (is_flag || (i + 2 < arguments.size() && parse_integer(arguments[i + 2]))) --i;  // NOGC MINPREFIX 1
         } else if (!configured_.contains(parameter)) {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "conf/redaction.h"
 #include "conf/settings/acl.h"
 
 namespace keel::acl {
@@ -115,8 +116,8 @@ Status Users::define(std::span<const std::string> words) {
     Status status;
     user.apply_each(joined.rules, all_channels(), [&](const std::string& rule, const Status& applied) {
         if (!applied)
-            status = Error{fmt::format("Error loading ACL rule '{}' for the user named '{}': {}", rule, user.name(),
-                                       applied.error().text())};
+            status = Error{fmt::format("Error loading ACL rule '{}' for the user named '{}': {}", redacted_rule(rule),
+                                       user.name(), applied.error().text())};
         return static_cast<bool>(applied);
     });
     return status;

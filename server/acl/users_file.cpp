@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "conf/file_text.h"
+#include "conf/redaction.h"
 #include "server/acl/users.h"
 
 namespace keel::acl {
@@ -81,7 +82,8 @@ void Users::load_line(Bytes line, std::size_t number, Bytes file, Map& users, st
         if (applied) return true;
         const Bytes why = applied.error().text();
         if (applied.error().is(kUnknownCommand)) {
-            errors += fmt::format("{}:{}: Error in applying operation '{}': {}. ", file, number, rule, why);
+            errors += fmt::format("{}:{}: Error in applying operation '{}': {}. ", file, number,
+                                  redacted_rule(rule), why);
         } else if (!std::exchange(told, true)) {
             errors += fmt::format("{}:{}: {}. ", file, number, why);
         }

@@ -5,16 +5,15 @@
 #include <span>
 
 #include "conf/parameters.h"
+#include "conf/redaction.h"
 #include "server/session/secrets.h"
 
 namespace keel {
 
 namespace {
 
-constexpr Bytes kAuditRedacted = "(redacted)";
-
 void redact_all_after(std::span<Bytes> arguments, std::size_t shown) {
-    std::ranges::fill(arguments.subspan(std::min(shown, arguments.size())), kAuditRedacted);
+    std::ranges::fill(arguments.subspan(std::min(shown, arguments.size())), kRedactedText);
 }
 
 // An unknown name may be a mistyped requirepass, or a password after a missing argument.
@@ -22,17 +21,6 @@ void redact_unknown_settings(std::span<Bytes> arguments) {
     for (std::size_t i = 0; i < arguments.size(); i += 2) {
         if (find_parameter(arguments[i]) == nullptr) return redact_all_after(arguments, i);
     }
-}
-
-void redact_password_rules(std::span<Bytes> arguments) {
-    // After a quoting mistake, one argument has several rules.
-    const auto is_password_rule = [](Bytes rule) {
-        for (std::size_t at = rule.find_first_of("><#!"); at != Bytes::npos; at = rule.find_first_of("><#!", at + 1)) {
-            if (at == 0 || static_cast<unsigned char>(rule[at - 1]) <= ' ') return true;
-        }
-        return false;
-    };
-    std::ranges::replace_if(arguments, is_password_rule, kAuditRedacted);
 }
 
 }  // namespace
@@ -44,7 +32,7 @@ std::vector<Bytes> audit_arguments(const Call& call, bool was_accepted) {
         names_users ? std::vector<Bytes>{call.words.begin(), call.words.end()} : without_secrets(call);
     arguments.erase(arguments.begin(), arguments.begin() + (call.command->parent() != nullptr ? 2 : 1));
 
-    if (names_users) redact_password_rules(arguments);
+    if (names_users) std::ranges::replace_if(arguments, has_password_rule, kRedactedText);
     if (name == "config|set") redact_unknown_settings(arguments);
     if (name == "store|done") redact_all_after(arguments, 2);  // the job and the kind of result
     if (name == "acl|dryrun") redact_all_after(arguments, 2);  // the user and the command

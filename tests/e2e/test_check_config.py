@@ -48,3 +48,54 @@ def test_an_invalid_configuration_is_reported(tmp_path, text, message):
     done = run(tmp_path, "--check-config", "test.conf")
     assert done.returncode == 1
     assert message in done.stderr
+
+
+@pytest.mark.parametrize("line, shown", [
+    *((f"{name} hunter two", f"{name} (redacted)") for name in
+      ("requirepass", "masterauth", "primaryauth", "masteruser", "site-auth", "tls-key-file-pass", "tls-client-key-file-pass")),
+    ("otlp-headers Authorization=Bearer hunter", "otlp-headers (redacted)"),
+    ('REQUIREPASS "hunter two', "REQUIREPASS (redacted)"),
+    ("requirepas hunter", "requirepas (redacted)"),
+    ("master_password hunter", "master_password (redacted)"),
+    ("requirepass=hunter", "requirepass (redacted)"),
+    ('requirepass"hunter"', "requirepass (redacted)"),
+    ("requirepass\u00a0hunter", "requirepass (redacted)"),
+    ("hz 10 masterauth hunter", "hz 10 masterauth (redacted)"),
+    ("user ann on >hunter ~* nosuch>", "user ann on (redacted) ~* (redacted)"),
+    ("user ann on >the hunter +get", "user ann on (redacted) +get"),
+    ("user ann on <hunter", "user ann on (redacted)"),
+    ("user ann on #hunter", "user ann on (redacted)"),
+    ('user ann on ">the -hunter +get', "user ann on (redacted)"),
+    ('user ann "on >hunter"', "user ann (redacted)"),
+    ("usr ann on >hunter", "usr ann on (redacted)"),
+    ("rename-command config hunter two", "rename-command config (redacted)"),
+    ("hz 10 rename-command config hunter", "hz 10 rename-command config (redacted)"),
+    ("sentinel auth-pass group hunter", "sentinel auth-pass (redacted)"),
+    ("sentinal sentinel-pas hunter", "sentinal sentinel-pas (redacted)"),
+    ("otlp-endpoint http://ann:hunter@127.0.0.1 x", "otlp-endpoint (redacted) x"),
+    ('loadmodule redisearch.so OSS_GLOBAL_PASSWORD "hunter', "loadmodule redisearch.so OSS_GLOBAL_PASSWORD (redacted)"),
+    *((line, line) for line in ("requirepass", "tls-auth-client  'yes'", "namespace auth auth: nosuch 1", "user auth on nosuch")),
+])
+def test_an_error_shows_its_line_without_secrets(tmp_path, line, shown):
+    (tmp_path / "test.conf").write_text(line, encoding="utf-8")
+    done = run(tmp_path, "--check-config", "test.conf")
+    assert f"at line 1\n>>> '{shown}'\n" in done.stderr and "hunter" not in done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("text, arguments, message", [
+    ("", ["--requirepass", "hunter", "two"], "wrong number of arguments"),
+    ("", ["--masterauth=hunter"], "Bad directive"),
+    ("", ["--hz", "--requirepass", "hunter"], "wrong number of arguments"),
+    ("", ["--user", "ann on >hunter"], "Spaces not allowed"),
+    ("user ann on >the hunter", [], "Error in user declaration '(redacted)': Syntax error"),
+    ("user ann on (+get >hunter)", [], "Error loading ACL rule '(redacted)'"),
+    ("aclfile users.acl", [], "Error in applying operation '(redacted)'"),
+    ("sentinel sentinel-pass the hunter", ["--sentinel"], "Unrecognized sentinel configuration"),
+    ("sentinel rename-command group CONFIG hunter", ["--sentinel"], "No such master"),
+    ("loadmodule redisearch.so NOGC OSS_GLOBAL_PASSWORD hunter", [], "is ignored"),
+])
+def test_no_message_about_the_configuration_has_a_secret(tmp_path, text, arguments, message):
+    (tmp_path / "test.conf").write_text(text)
+    (tmp_path / "users.acl").write_text("user ann on (+nosuch >hunter)")
+    done = run(tmp_path, "--check-config", "test.conf", *arguments)
+    assert message in done.stdout + done.stderr and "hunter" not in done.stdout + done.stderr
