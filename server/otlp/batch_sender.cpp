@@ -92,6 +92,7 @@ void BatchSender::serve(const Destination& destination, Lock& lock) {
     };
     lock.unlock();
     HttpClient client{destination, is_cancelled};
+    const std::vector<std::string> secrets = secrets_of(destination);
     lock.lock();
     for (unsigned failures = 0;;) {
         changed_.wait(lock, [&] { return is_replaced() || !batches_.empty(); });
@@ -103,7 +104,7 @@ void BatchSender::serve(const Destination& destination, Lock& lock) {
 
         lock.unlock();
         const Result<Response> response = client.post(encode_request(destination.resource, batch->json));
-        const Outcome outcome = outcome_of(response, batch->count, std::time(nullptr));
+        const Outcome outcome = outcome_of(response, batch->count, std::time(nullptr), secrets);
         lock.lock();
 
         const bool is_dropped = batches_.empty() || batches_.front() != batch;

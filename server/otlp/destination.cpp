@@ -56,6 +56,17 @@ Status parse_authority(Bytes text, Url& url) {
     return {};
 }
 
+// Short parts would match ordinary text.
+void add_secret_parts(Bytes text, Bytes separators, std::vector<std::string>& secrets) {
+    constexpr std::size_t kMinBytes = 4;
+    constexpr Bytes kPublic[] = {"bearer", "basic", "otlp", "traces"};
+    while (!text.empty()) {
+        const Bytes part = text.substr(0, text.find_first_of(separators));
+        text.remove_prefix(std::min(part.size() + 1, text.size()));
+        if (part.size() >= kMinBytes && std::ranges::count(kPublic, lower(part)) == 0) secrets.emplace_back(part);
+    }
+}
+
 }  // namespace
 
 Result<Url> parse_url(Bytes text) {
@@ -115,6 +126,16 @@ Result<std::shared_ptr<SSL_CTX>> make_tls_context(const std::string& ca_file) {
     SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
     SSL_CTX_set_verify(context.get(), SSL_VERIFY_PEER, nullptr);
     return context;
+}
+
+std::vector<std::string> secrets_of(const Destination& destination) {
+    std::vector<std::string> secrets;
+    add_secret_parts(destination.url.target, "/?&=", secrets);
+    for (Bytes lines = destination.headers; !lines.empty(); lines.remove_prefix(lines.find('\n') + 1)) {
+        const Bytes line = lines.substr(0, lines.find('\r'));
+        add_secret_parts(line.substr(line.find(':') + 1), " ;=\"", secrets);
+    }
+    return secrets;
 }
 
 }  // namespace keel::otlp

@@ -41,4 +41,7 @@ struct Destination {
     bool uses_system_cas = false;
 };
 
+// The parts of the headers and the URL that may be credentials.
+[[nodiscard]] std::vector<std::string> secrets_of(const Destination& destination);
+
 }  // namespace keel::otlp

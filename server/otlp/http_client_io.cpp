@@ -94,8 +94,10 @@ Result<Response> HttpClient::receive() {
         // The status decides, even if the body ends with the connection, or is too large.
         const bool has_status = parser.is_header_done() || message.count(http::field::content_length) != 0;
         if (!read && (is_interim || !has_status)) return std::move(read).error();
-        const auto retry_after = message[http::field::retry_after];
-        return Response{message.result_int(), {retry_after.data(), retry_after.size()}, std::move(message.body())};
+        return Response{.status = message.result_int(),
+                        .retry_after = std::string{message[http::field::retry_after]},
+                        .content_type = std::string{message[http::field::content_type]},
+                        .body = std::move(message.body())};
     }
 }
 

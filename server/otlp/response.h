@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 
 #include "protocol/base/result.h"
@@ -13,6 +14,7 @@ namespace keel::otlp {
 struct Response {
     unsigned status = 0;
     std::string retry_after{};
+    std::string content_type{};
     std::string body{};
 };
 
@@ -23,7 +25,9 @@ struct Outcome {
     std::string message{};  // for the log; empty after a full success without a warning
 };
 
-// An error stands for a request without a response. `now_s` is the Unix time.
-[[nodiscard]] Outcome outcome_of(const Result<Response>& response, std::uint64_t sent_spans, std::int64_t now_s);
+// An error stands for a request without a response. `now_s` is the Unix time. A response can repeat the request,
+// so the message has `secrets` redacted.
+[[nodiscard]] Outcome outcome_of(const Result<Response>& response, std::uint64_t sent_spans, std::int64_t now_s,
+                                 std::span<const std::string> secrets);
 
 }  // namespace keel::otlp

@@ -203,6 +203,31 @@ def test_other_errors_are_not_retried(server, receiver):
     server.wait_log(r"HTTP status \d+: bad\\ndata")
 
 
+@pytest.mark.parametrize("body, content_type", [(b"\n<!doctype html>", "text/plain"), (b"x" * 100000, "Text/HTML; charset=utf-8")],
+                         ids=["by its body", "by its type"])
+def test_a_web_page_is_no_success(server, receiver, body, content_type):
+    receiver.responses.append(response(200, body, content_type=content_type))
+    traced(server)
+    assert settled(server) == {"rejected": 1, "failed": 1} and "trace_export_failed" in metrics_port.problems(server)
+    server.wait_log(f"{receiver.port}: the response is a web page")
+
+
+@pytest.mark.parametrize("status, body, logged", [
+    (200, b"Hello", "the response is not OTLP: Hello;"),
+    (415, b"unsupported\nmedia type\n", r"HTTP status 415: unsupported\\nmedia type\. "),
+    (403, {"error": "no tenant"}, 'HTTP status 403: {"error": "no tenant"}'),
+    (401, b"bad Bearer hunter2", r"HTTP status 401: bad Bearer \(redacted\)\. "),
+    (401, {"message": "x" * 250 + "hunter2"}, r"HTTP status 401: x{250}\(redacted\)\. "),
+    (404, b"Cannot POST /v1/traces?key=hunter3", r"Cannot POST /v1/traces\?key=\(redacted\)\. "),
+])
+def test_the_log_has_the_start_of_a_response_without_secrets(server, receiver, status, body, logged):
+    configure(server, otlp_endpoint=receiver.url + "?key=hunter3", otlp_headers="Authorization=Bearer%20hunter2")
+    receiver.responses.append(response(status, body, content_type="text/plain"))
+    traced(server)
+    server.wait_log(f"{receiver.port}: .*{logged}")
+    assert "hunter" not in server.log()
+
+
 def test_backoff_grows_and_retry_after_is_obeyed(server, receiver):
     receiver.responses += [response(429, b"", "Retry-After: 1"), response(503, b"", "Retry-After: 0"), response(503, b"", "Retry-After: x")]
     traced(server)
