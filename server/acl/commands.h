@@ -85,6 +85,7 @@ class Commands {
   public:
     // The registry is lent.
     explicit Commands(const Registry& registry);
+    [[nodiscard]] const Registry& registry() const { return registry_; }
 
     // "get" or "config|get", in any case; null if there is none.
     [[nodiscard]] const Command* find(Bytes name) const;

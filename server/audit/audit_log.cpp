@@ -178,7 +178,7 @@ void AuditLog::record_rejection(const AuditOrigin& origin, const Call& call, Byt
     const bool is_bad_import =
         origin.client.import_slots != nullptr && call.command != nullptr && selected_.test(call.command->id());
     if (!is_bad_import && !selects(origin.client, call)) return;
-    begin_command_line(origin, call, false);
+    begin_audited_line(origin, call, false);
     fields_.add_outcome("rejected", audit_error_code(error));
     write_line();
 }
@@ -191,7 +191,7 @@ void AuditLog::record_result(const AuditOrigin& origin, const Call& call, Bytes 
     // A script chooses the whole text of its error.
     const bool shows_code = call.command->spec().group != Group::scripting;
     if (shows_code && errors::is_acl_denial(error)) return;
-    begin_command_line(origin, call, error.empty());
+    begin_audited_line(origin, call, error.empty());
     const Bytes code = shows_code ? audit_error_code(error) : Bytes{};
     if (!commit) {
         fields_.add_outcome(outcome_of_reply(error), code);
@@ -214,12 +214,12 @@ void AuditLog::record_commits() {
 
 void AuditLog::record_blocking(const AuditOrigin& origin, const Call& call) {
     if (!selects(origin.client, call) || blocked_.contains(origin.client.id)) return;
-    begin_command_line(origin, call, true);
+    begin_audited_line(origin, call, true);
     blocked_.emplace(origin.client.id, fields_);
 }
 
+// record_denial() ends a waiting line, so a NOPERM that finds one is the reply of another node.
 bool AuditLog::record_late_result(const Session& session, Bytes error) {
-    if (errors::is_acl_denial(error)) return blocked_.erase(session.id) != 0;
     return end_blocked_line(session.id, outcome_of_reply(error), error);
 }
 
@@ -227,7 +227,7 @@ void AuditLog::record_disconnect(const Session& session) { end_blocked_line(sess
 
 void AuditLog::record_fatal_command(const AuditOrigin& origin, const Call& call) {
     if (selects(origin.client, call)) {
-        begin_command_line(origin, call, true);
+        begin_audited_line(origin, call, true);
         fields_.add_outcome("unfinished");
         write_line();
     }
@@ -236,8 +236,20 @@ void AuditLog::record_fatal_command(const AuditOrigin& origin, const Call& call)
 
 // ---- Selection
 
+// The command that CLUSTER FANOUT sends, if it is audited.
+std::optional<Call> AuditLog::audited_fanout_call(const Call& call) const {
+    if (call.words.size() < 3 || call.command->name() != "cluster|fanout") return std::nullopt;
+    Call sent{.words = call.words.subspan(2), .command = users_.commands().registry().find(call.words[2])};
+    if (sent.command == nullptr) return std::nullopt;
+    if (!sent.command->subcommands().empty() && sent.words.size() > 1) {
+        if (Command* const subcommand = sent.command->subcommand(sent.words[1])) sent.command = subcommand;
+    }
+    return selected_.test(sent.command->id()) ? std::optional{sent} : std::nullopt;
+}
+
 bool AuditLog::selects(const Session& client, const Call& call) const {
-    if (!is_on_ || call.command == nullptr || !selected_.test(call.command->id())) return false;
+    if (!is_on_ || call.command == nullptr) return false;
+    if (!selected_.test(call.command->id()) && !audited_fanout_call(call)) return false;
     return client.is_obeyed ? starts_slot_import(client, call) : !is_routine_traffic(call);
 }
 
@@ -255,6 +267,13 @@ bool AuditLog::needs_working_log(const Session& client, const Call& call) const 
 void AuditLog::begin_line(Bytes event) {
     fields_.clear();
     fields_.add_string("event", event);
+}
+
+// Invariant 5. The shards have not checked the arguments yet, so a password can be in any position.
+void AuditLog::begin_audited_line(const AuditOrigin& origin, const Call& call, bool was_accepted) {
+    const std::optional<Call> sent = audited_fanout_call(call);
+    if (!sent) return begin_command_line(origin, call, was_accepted);
+    begin_command_line({.client = origin.client, .db = origin.db, .via = "fanout"}, *sent, /*was_accepted=*/false);
 }
 
 void AuditLog::begin_command_line(const AuditOrigin& origin, const Call& call, bool was_accepted) {

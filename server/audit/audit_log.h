@@ -9,10 +9,13 @@
 //      and that of a write-through write in `uncommitted_`.
 //   3. Each line takes the next sequence number, also if it is dropped.
 //   4. Commands from a primary, the AOF or a slot migration are not logged. The server that first ran them did that.
+//   5. CLUSTER FANOUT with an audited command is logged as that command. Its parts run on links, which do not know the
+//      client's address.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -42,7 +45,7 @@ enum class LoginMethod : std::uint8_t { password, certificate, http };
 struct AuditOrigin {
     const Session& client;
     int db;
-    Bytes via{};  // "exec", "script" or "function"; empty for a plain request
+    Bytes via{};  // "exec", "script", "function" or "fanout"; empty for a plain request
 };
 
 class AuditLog {
@@ -115,9 +118,11 @@ class AuditLog {
         [[nodiscard]] std::size_t bytes() const { return sizeof(UncommittedLine) + fields.text().size(); }
     };
 
+    [[nodiscard]] std::optional<Call> audited_fanout_call(const Call& call) const;
     [[nodiscard]] bool selects(const Session& client, const Call& call) const;
     [[nodiscard]] bool needs_working_log(const Session& client, const Call& call) const;
     void begin_line(Bytes event);
+    void begin_audited_line(const AuditOrigin& origin, const Call& call, bool was_accepted);
     void begin_command_line(const AuditOrigin& origin, const Call& call, bool was_accepted);
     bool end_blocked_line(std::uint64_t session_id, Bytes outcome, Bytes error);
     void end_uncommitted_line(UncommittedLine& line);

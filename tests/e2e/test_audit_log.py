@@ -204,6 +204,31 @@ def test_replication_and_loading_are_not_logged(start):
 
 
 @plain_only
+def test_the_coordinator_names_the_client_of_a_command_over_all_shards(start):
+    *primaries, coordinator = cluster(start, 2, 1, config={**AUDITED, "rename-command": "flushdb hidden-name"})
+    for node in primaries:
+        with node.client() as c:
+            assert c("ACL", "SETUSER", "ann", "on", "nopass", "+@all", "-flushall") == "OK"
+    with coordinator.client() as c:  # a replica, which runs no part of a flush
+        client = re.search(r"\baddr=(\S+)", c("CLIENT", "INFO").decode())[1], c("CLIENT", "ID")
+        assert c.pipeline([["CLUSTER", "FANOUT", *words.split()] for words in (
+            "FLUSHALL", "DBSIZE", "hidden-name", "CONFIG SET hz 20 site-auth hunter")]) == ["OK", 0, "OK", "OK"]
+        assert c("CLUSTER", "FANOUT", "ACL", "SETUSER", "bob", "hunter").code == "ERR"
+        assert c.pipeline([["ACL", "SETUSER", "ann", "on", "nopass", "+@all"], ["AUTH", "ann", ""]]) == ["OK", "OK"]
+        assert c("CLUSTER", "FANOUT", "FLUSHALL").code == "NOPERM"
+    lines = shut_down(coordinator)
+    assert "hunter" not in str(lines)
+    sent = [line for line in lines if line.get("via") == "fanout"]
+    assert select(sent, "command", "user", "args", "outcome", "error") == [
+        ("flushall", "default", None, "ok", None),
+        ("flushdb", "default", None, "ok", None),
+        ("config|set", "default", ["hz", "20", "site-auth", "(redacted)"], "ok", None),
+        ("acl|setuser", "default", ["bob", "(redacted)"], "error", "ERR"),
+        ("flushall", "ann", None, "error", "NOPERM")]
+    assert set(select(sent, "address", "client_id")) == {client}
+
+
+@plain_only
 def test_a_slot_import_logs_its_start_but_not_its_keys(start):
     source, target = cluster(start, 2, config={"audit-file": FILE, "audit-commands": '"+@write +cluster|syncslots"'})
     put_keys(source, 10)
