@@ -27,6 +27,8 @@ namespace keel::repl::verify {
 inline constexpr int kLibraryDb = -1;
 // A search index is there too, as "~DATABASE NAME". That sorts after the name of any library.
 inline constexpr char kIndexMark = '~';
+// A dictionary is named like an index, with this suffix.
+inline constexpr Bytes kDictionarySuffix = " (dictionary)";
 
 struct KeyName {
     int db = 0;

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/commands/verify_commands.h"
 
-#include <algorithm>
 #include <array>
+#include <set>
+#include <vector>
 
 #include "datatypes/command/help.h"
+#include "protocol/base/number.h"
 #include "replication/verify/coordinator.h"
 #include "server/server.h"
 
@@ -12,19 +14,51 @@ namespace keel {
 
 namespace {
 
-void reply_key_name(Reply& reply, const repl::verify::KeyName& key) {
-    reply.array(2);
-    reply.integer(key.db);
-    reply.bulk(key.name);
+using VerifiedNames = std::vector<const repl::verify::KeyName*>;
+
+// ACLs treat the name of a dictionary as a key. It is listed among the indexes, as "~DATABASE NAME (dictionary)".
+bool may_see_name(const Context& cx, const repl::verify::KeyName& key) {
+    if (key.db != repl::verify::kLibraryDb) return cx.key_access(key.db).allows(key.name, Use::read);
+    Bytes name = key.name;
+    if (!name.starts_with(repl::verify::kIndexMark) || !name.ends_with(repl::verify::kDictionarySuffix)) return true;
+    name = name.substr(1, name.size() - 1 - repl::verify::kDictionarySuffix.size());
+    const std::size_t blank = name.find(' ');
+    const auto db = static_cast<int>(parse_integer(name.substr(0, blank)).value_or(0));
+    return cx.key_access(db).allows(name.substr(blank + 1), Use::read);
 }
 
-void reply_verified_replica(Reply& reply, const repl::verify::Coordinator::Target& target) {
+VerifiedNames visible_names(const Context& cx, const std::set<repl::verify::KeyName>& names) {
+    VerifiedNames visible;
+    for (const repl::verify::KeyName& key : names) {
+        if (may_see_name(cx, key)) visible.push_back(&key);
+    }
+    return visible;
+}
+
+void reply_key_names(Reply& reply, const VerifiedNames& keys) {
+    reply.array(keys.size());
+    for (const repl::verify::KeyName* const key : keys) {
+        reply.array(2);
+        reply.integer(key->db);
+        reply.bulk(key->name);
+    }
+}
+
+void reply_verified_replica(Context& cx, const repl::verify::Coordinator::Target& target) {
     const repl::verify::Comparison& comparison = target.comparison;
-    const auto& names = comparison.keys();
-    const auto first_key = names.lower_bound({0, ""});  // libraries sort before the keys
-    const auto first_index = names.lower_bound({repl::verify::kLibraryDb, {repl::verify::kIndexMark}});
-    const auto libraries = static_cast<std::size_t>(std::distance(names.begin(), first_index));
-    const auto indexes = static_cast<std::size_t>(std::distance(first_index, first_key));
+    const VerifiedNames visible = visible_names(cx, comparison.keys());
+    VerifiedNames keys;
+    std::vector<Bytes> libraries;
+    std::vector<Bytes> indexes;
+    for (const repl::verify::KeyName* const key : visible) {
+        if (key->db != repl::verify::kLibraryDb)
+            keys.push_back(key);
+        else if (key->name.starts_with(repl::verify::kIndexMark))
+            indexes.push_back(Bytes{key->name}.substr(1));
+        else
+            libraries.emplace_back(key->name);
+    }
+    Reply& reply = cx.reply();
     reply.map(7);
     reply.bulk("address");
     reply.bulk(target.peer.address);
@@ -33,16 +67,15 @@ void reply_verified_replica(Reply& reply, const repl::verify::Coordinator::Targe
     reply.bulk("reason");
     reply.bulk(comparison.reason());
     reply.bulk("keys");
-    reply.array(names.size() - libraries - indexes);
-    std::for_each(first_key, names.end(), [&reply](const repl::verify::KeyName& key) { reply_key_name(reply, key); });
+    reply_key_names(reply, keys);
     reply.bulk("libraries");
-    reply.array(libraries);
-    std::for_each(names.begin(), first_index, [&reply](const repl::verify::KeyName& key) { reply.bulk(key.name); });
+    reply.array(libraries.size());
+    for (const Bytes name : libraries) reply.bulk(name);
     reply.bulk("indexes");
-    reply.array(indexes);
-    for (auto index = first_index; index != first_key; ++index) reply.bulk(Bytes{index->name}.substr(1));
+    reply.array(indexes.size());
+    for (const Bytes name : indexes) reply.bulk(name);
     reply.bulk("truncated");
-    reply.integer(comparison.is_truncated() ? 1 : 0);
+    reply.integer(comparison.is_truncated() || visible.size() < comparison.keys().size() ? 1 : 0);
 }
 
 }  // namespace
@@ -75,10 +108,9 @@ Status VerifyCommands::status(Context& cx) {
     reply.integer(static_cast<std::int64_t>(coordinator.scanned_keys()));
     reply.bulk("replicas");
     reply.array(check.targets.size());
-    for (const auto& target : check.targets) reply_verified_replica(reply, target);
+    for (const auto& target : check.targets) reply_verified_replica(cx, target);
     reply.bulk("unreadable-keys");
-    reply.array(check.unreadable_keys.size());
-    for (const auto& key : check.unreadable_keys) reply_key_name(reply, key);
+    reply_key_names(reply, visible_names(cx, check.unreadable_keys));
     return {};
 }
 

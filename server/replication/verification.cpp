@@ -51,7 +51,8 @@ class DatasetScanner final : public repl::verify::Scanner {
         }
         for (const std::string& words : search::save_dictionaries(deps_.keyspace)) {
             const search::SavedIndex saved = search::SavedIndex::parse(words);
-            add_definition(fmt::format("{}{} {} (dictionary)", repl::verify::kIndexMark, saved.db, saved.name), words);
+            const std::string name = fmt::format("{}{} {}", repl::verify::kIndexMark, saved.db, saved.name);
+            add_definition(name + std::string{repl::verify::kDictionarySuffix}, words);
         }
         scan_.emplace(deps_.keyspace, salt, summary);
     }

@@ -256,6 +256,8 @@ def test_verify_keeps_the_replicas_copy_of_a_value_that_the_primary_cannot_read(
         assert [(one["status"], one["keys"]) for one in verify(primary, *options)] == [("primary-faulty", [[0, A.encode()]])]
     with primary.client() as c:
         assert status(c)["unreadable-keys"] == [[0, B.encode()]]
+        assert c.pipeline([["ACL", "SETUSER", "ann", "on", "nopass", "+verify|status"], ["AUTH", "ann", ""]]) == ["OK", "OK"]
+        assert status(c)["unreadable-keys"] == []
     with replica.client() as c:
         check(c, [1])
 

@@ -138,6 +138,21 @@ def library(name, result):
     return ["FUNCTION", "LOAD", "REPLACE", code]
 
 
+def test_a_user_sees_only_the_keys_that_it_may_read(start):
+    server, replica = pair(start)
+    plant(server, replica, "SET app:1 v", "SET other v", "FT.DICTADD app:words w", "FT.DICTADD words w", "SELECT 1", "SET app:2 v")
+    assert verdicts(check(server)) == ["different"]
+    first, other, second = [0, b"app:1"], [0, b"other"], [1, b"app:2"]
+    own, foreign = b"0 app:words (dictionary)", b"0 words (dictionary)"
+    for rules, expected in [("", ([], [], 1)), ("%W~*", ([], [], 1)), ("%R~app:*", ([first, second], [own], 1)),
+                            ("~* db=1", ([second], [], 1)), ("%R~*", ([first, other, second], [own, foreign], 0))]:
+        run(server, "ACL SETUSER ann reset on nopass +verify|status " + rules)
+        with server.client() as c:
+            assert c("AUTH", "ann", "") == "OK"
+            found, = status(c)["replicas"]
+        assert (found["keys"], found["indexes"], found["truncated"]) == expected, rules
+
+
 @pytest.mark.parametrize("encodings", [{}, OTHER_ENCODINGS], ids=["same encodings", "other encodings"])
 def test_every_kind_of_difference_is_found_and_repaired(start, encodings):
     server, replica = pair(start, replica_config=encodings, keys=2000)
