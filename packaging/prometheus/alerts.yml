@@ -23,7 +23,7 @@ groups:
           remedy: "The dashboard on the metrics port shows the details and the remedy."
 
       - alert: KeelProblem
-        expr: keel_problem{severity="warning", problem!~"store_rejected|site_(link_down|lagging|journal_filling)"} == 1
+        expr: keel_problem{severity="warning", problem!~"encryption_stale_files|store_rejected|site_(link_down|lagging|journal_filling)"} == 1
         for: 10m
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.problem }}."
@@ -65,6 +65,15 @@ groups:
         annotations:
           summary: "A replica of {{ $labels.instance }} holds different data."
           remedy: "VERIFY STATUS lists the keys. If the primary's data is correct, run VERIFY START REPAIR."
+
+      # Unlike the problem encryption_stale_files, this also covers a conversion that does not finish.
+      - alert: KeelStaleEncryptionFiles
+        expr: keel_encryption_stale_files > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has data files that are plain, or use an old encryption key."
+          remedy: "The server log names each file and its remedy, or the error that stops the conversion."
 
       # An idle server is archived once a minute.
       - alert: KeelBackupStale

@@ -34,6 +34,23 @@ tests:
               summary: "a reports cluster_down."
               remedy: "The dashboard on the metrics port shows the details and the remedy."
 
+  - name: stale files outlast a conversion
+    interval: 1m
+    input_series:
+      - {series: 'keel_encryption_stale_files{job="keel", instance="a"}', values: "1x35"}
+      - {series: 'keel_problem{job="keel", instance="a", problem="encryption_stale_files", severity="warning"}', values: "1x35"}
+      - {series: 'keel_encryption_stale_files{job="keel", instance="b"}', values: "2x20 0x15"}
+    alert_rule_test:
+      - {alertname: KeelStaleEncryptionFiles, eval_time: 20m}
+      - alertname: KeelStaleEncryptionFiles
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {job: keel, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a has data files that are plain, or use an old encryption key."
+              remedy: "The server log names each file and its remedy, or the error that stops the conversion."
+      - {alertname: KeelProblem, eval_time: 31m}
+
   - name: a warning lasts ten minutes
     interval: 1m
     input_series:

@@ -20,8 +20,12 @@ Result<std::string> read_key_file(const std::string& path) {
     const auto close = [](std::FILE* file) { std::fclose(file); };
     const std::unique_ptr<std::FILE, decltype(close)> file{std::fopen(path.c_str(), "re"), close};
     if (!file) return io_error("cannot open", path, errno);
-    std::string text(kMaxBytes + 1, '\0');
-    text.resize(std::fread(text.data(), 1, text.size(), file.get()));
+    std::string text;  // grows as needed, because the server reads the file every second, and that memory counts
+    std::array<char, 4096> block{};
+    for (std::size_t size = block.size(); size == block.size() && text.size() <= kMaxBytes;) {
+        size = std::fread(block.data(), 1, block.size(), file.get());
+        text.append(block.data(), size);
+    }
     if (std::ferror(file.get()) != 0) return io_error("cannot read", path, errno);
     if (text.size() > kMaxBytes) return Error{fmt::format("{} has more than {} bytes", path, kMaxBytes)};
     return text;

@@ -25,6 +25,7 @@
 #include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
@@ -286,6 +287,24 @@ void check_persistence(const Server& server, Problems& out) {
                        "See the log for the error. Free disk space or fix the permissions of dir, then run BGSAVE."});
 }
 
+void check_encryption(const FileEncryption::Report& report, Problems& out) {
+    using KeyFileStatus = FileEncryption::KeyFileStatus;
+    if (report.key_file == KeyFileStatus::not_configured)
+        out.push_back({"encryption_not_configured", kWarning,
+                       "A restart would lack an encryption key, because the configuration does not name the key file.",
+                       "The log names the file. Set encryption-key-file in the configuration file or command line."});
+    else if (report.key_file != KeyFileStatus::ok)
+        out.push_back({"encryption_key_missing", kCritical,
+                       fmt::format("The key file {}, so a restart could not decrypt the data.",
+                                   report.key_file == KeyFileStatus::unreadable ? "cannot be loaded" : "lacks a key"),
+                       "Do not stop this server. Restore the key file, or copy the data with a replica."});
+    if (report.status == "stale-files")
+        out.push_back({"encryption_stale_files", kWarning,
+                       fmt::format("Data files that do not match encryption-key-file: {}. Not encrypted: {}.",
+                                   report.stale_files, report.plain_files),
+                       "The log names each file and its remedy. The server does not convert them."});
+}
+
 void check_primary_link(const repl::ReplicaLink& link, Problems& out) {
     if (!link.up())
         out.push_back({"primary_link_down", kCritical,
@@ -404,6 +423,7 @@ std::vector<Problem> current_problems(const Server& server) {
         if (server.tier) check_tier_disk(server.tier->figures(), problems);
         if (server.stores) check_stores(server.stores->all(), problems);
         check_persistence(server, problems);
+        check_encryption(server.file_encryption->report(), problems);
         if (reports_as_replica(server)) check_primary_link(node.link(), problems);
         check_replicas(server, problems);
         add_site_problems(server, problems);

@@ -80,6 +80,8 @@ void write_log(const Server& server, MetricSink& out) {
 
 void write_encryption(const FileEncryption::Report& report, MetricSink& out) {
     out.field("encryption_status", report.status);
+    constexpr Bytes kKeyFileStatuses[] = {"ok", "unreadable", "key-missing", "not-configured"};
+    out.field("encryption_key_file_status", kKeyFileStatuses[static_cast<std::size_t>(report.key_file)]);
     out.field("encryption_key_id", report.key_id);
     out.field("encryption_keys_needed", report.needed_key_ids);
     out.field("encryption_stale_files", report.stale_files);

@@ -49,12 +49,6 @@ FileVersion& own_snapshot() {
     return version;
 }
 
-Result<encryption::KeyRing> load_key_file(const std::string& path) {
-    // Refuses a pipe, which would block the event loop and could not be read again.
-    if (const auto opened = system_files().open_read(path); !opened) return Error{opened.error()};
-    return encryption::KeyRing::load(path);
-}
-
 bool has_encrypted_file(const std::vector<DataFile>& files) {
     return std::ranges::any_of(files, [](const DataFile& file) { return file.key.has_value(); });
 }
@@ -106,8 +100,9 @@ bool is_stale_at_startup(const std::string& path) {
     return !key || key->kind == Kind::plain || (key->kind == Kind::encrypted && key->id != ring.ids().front());
 }
 
-FileEncryption::FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving)
-    : deps_(deps), is_receiving_(std::move(is_receiving)) {}
+FileEncryption::FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving,
+                               StartCommand command)
+    : deps_(deps), is_receiving_(std::move(is_receiving)), command_(std::move(command)) {}
 
 DataPaths FileEncryption::paths() const {
     const SettingsView& settings = deps_.settings;
@@ -134,6 +129,7 @@ bool FileEncryption::uses_keys() const {
 Status FileEncryption::start() {
     KEEL_TRY(prepare_keys());
     install_keys();
+    startup_key_file_ = key_file_;
     note_own_snapshot(deps_.snapshots.path());  // startup loads it, finds that the AOF covers it, or marks it unread
     if (!conversion_) return {};
     conversion_->is_from_startup = true;
@@ -224,18 +220,24 @@ void FileEncryption::install_keys() {
     conversion_.reset();
     const bool has_stale_file = std::ranges::any_of(files_, [this](const DataFile& file) { return is_stale(file); });
     if (uses_keys() && (has_stale_file || !writer_keys_.empty())) conversion_ = Conversion{};
+    next_scan_us_ = 0;
+    if (!uses_keys()) set_key_file_state({});  // no scan follows
     if (!key) return;
     // A relative path would name another file after CONFIG SET dir.
     if (!path.starts_with('/')) path = join_path(settings.directory, path);
+    key_file_ = path;
     log_notice("New data files are encrypted with the key {} of {}", key_id_text(*key), path);
     warn_of_exposed_key_file(settings);
 }
 
 void FileEncryption::apply_keys() {
     const bool was_enabled = current_key_.has_value();
+    const std::string old_key_file = key_file_;
     install_keys();
     if (current_key_ && !was_enabled)
         log_warning("Encryption is enabled. A restart needs encryption-key-file: run CONFIG REWRITE, or configure it");
+    if (was_enabled && key_file_ != old_key_file)
+        log_warning("The key file is now {}. A restart needs it: run CONFIG REWRITE, or configure it", key_file_);
     if (!current_key_ && was_enabled) {
         log_warning(
             "Encryption is disabled. Keep encryption-key-file in the configuration file until INFO shows "
@@ -256,15 +258,28 @@ void FileEncryption::cron() {
 void FileEncryption::begin_scan() {
     constexpr std::int64_t kPeriodUs = 1'000'000;
     next_scan_us_ = deps_.clock.steady_us() + kPeriodUs;
-    scanner_->submit([scanned = paths()] { return scan_key_usage(encrypted_files(), scanned); },
-                     [this, generation = generation_, had_writer = has_writer()](std::vector<DataFile> files) {
-                         if (generation != generation_) return;
-                         files_ = std::move(files);
-                         if (had_writer) return;
-                         writer_keys_.clear();  // the scan has seen all that they wrote
-                         if (conversion_) return continue_conversion();
-                         log_new_stale_files();
-                     });
+    const bool was_changed = deps_.settings.process.encryption_key_file != startup_key_file_;
+    // The key files come first: the operator may remove a key as soon as no data file needs it.
+    auto job = [scanned = paths(), key_file = key_file_, command = was_changed ? command_ : StartCommand{}] {
+        Scan scan;
+        if (!key_file.empty()) scan.in_use = KeyFile{key_file, load_key_file(key_file)};
+        if (const std::optional<std::string> path = configured_key_file(command))
+            scan.configured = KeyFile{*path, path->empty() ? encryption::KeyRing{} : load_key_file(*path)};
+        scan.files = scan_key_usage(encrypted_files(), scanned);
+        return scan;
+    };
+    scanner_->submit(std::move(job), [this, generation = generation_, had_writer = has_writer()](Scan scan) {
+        if (generation == generation_) end_scan(std::move(scan), had_writer);
+    });
+}
+
+void FileEncryption::end_scan(Scan scan, bool had_writer) {
+    files_ = std::move(scan.files);
+    if (!had_writer) writer_keys_.clear();  // the scan has seen all that they wrote
+    set_key_file_state(key_file_state_of(scan));
+    if (had_writer) return;
+    if (conversion_) return continue_conversion();
+    log_new_stale_files();
 }
 
 bool FileEncryption::is_convertible(const DataFile& file) const {
@@ -319,6 +334,50 @@ void FileEncryption::end_conversion() {
     log_notice("The conversion of data files has ended. Encryption keys needed: {}", needed.empty() ? "none" : needed);
 }
 
+// ---- Watching the key file
+
+// Empty if startup would find the keys of the files that it reads, and of those that are written until then.
+std::string FileEncryption::why_restart_fails(const KeyFile& key_file) const {
+    std::set<OptionalKey> needed = writer_keys_;
+    needed.insert(current_key_);
+    for (const DataFile& file : files_) {
+        if (file.use != DataFile::Use::other) needed.insert(file.key);
+    }
+    for (const OptionalKey& key : needed) {
+        if (!key) continue;
+        if (key_file.path.empty()) return "encryption-key-file is not set";
+        if (!key_file.ring) return std::string{key_file.ring.error().text()};
+        if (key_file.ring->find(*key) == nullptr)
+            return fmt::format("{} lacks the key {}", key_file.path, key_id_text(*key));
+    }
+    return {};
+}
+
+FileEncryption::KeyFileState FileEncryption::key_file_state_of(const Scan& scan) const {
+    if (const std::string cause = scan.in_use ? why_restart_fails(*scan.in_use) : ""; !cause.empty()) {
+        return {scan.in_use->ring ? KeyFileStatus::key_missing : KeyFileStatus::unreadable,
+                fmt::format("A restart could not decrypt the data files: {}. Do not stop this server. Restore the key "
+                            "file, or if the key is lost, copy the data with a replica or `redis-cli --rdb`",
+                            cause)};
+    }
+    if (const std::string cause = scan.configured ? why_restart_fails(*scan.configured) : ""; !cause.empty()) {
+        return {KeyFileStatus::not_configured,
+                fmt::format("With the configuration file and command line, a restart would lack an encryption key: {}. "
+                            "Set encryption-key-file there to {}",
+                            cause, key_file_)};
+    }
+    return {};
+}
+
+void FileEncryption::set_key_file_state(KeyFileState state) {
+    if (state.warning == key_file_state_.warning) return;
+    if (state.status == KeyFileStatus::ok)
+        log_notice("A restart no longer lacks an encryption key");
+    else
+        log_warning("{}", state.warning);
+    key_file_state_ = std::move(state);
+}
+
 // ---- INFO
 
 // The current key comes first.
@@ -339,7 +398,7 @@ std::string FileEncryption::needed_key_ids() const {
 FileEncryption::Report FileEncryption::report() const {
     if (!uses_keys() && !conversion_) return {.status = "off"};
     const std::int64_t scratch_files = current_key_ ? ScratchPolicy::plain_files() : 0;
-    Report report{.status = "on", .needed_key_ids = needed_key_ids()};
+    Report report{.status = "on", .key_file = key_file_state_.status, .needed_key_ids = needed_key_ids()};
     if (current_key_) report.key_id = key_id_text(*current_key_);
     report.stale_files = report.plain_files = scratch_files;
     for (const DataFile& file : files_) {

@@ -6,7 +6,7 @@
 //     startup, CONFIG SET ─> scan ─> stale AOF: rewrite ─> scan ─> stale snapshot: save ─> scan ─> done
 //
 // The file headers are the only persistent state, so a restart resumes a conversion. While any key is in use, a thread
-// repeats the scan for INFO.
+// repeats the scan for INFO, and checks that the key file still has the keys that a restart needs.
 //
 // Invariants:
 //   1. A key file is accepted only if it opens every file that startup reads, and those that are being written.
@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "protocol/base/background.h"
+#include "server/storage/key_file_check.h"
 #include "server/storage/key_usage.h"
 
 namespace keel {
@@ -40,7 +41,7 @@ void note_own_snapshot(const std::string& path);
 class FileEncryption {
   public:
     // `is_receiving`: whether this replica is storing or loading a primary's snapshot.
-    FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving);
+    FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving, StartCommand command = {});
 
     // At startup, before any data file is opened.
     [[nodiscard]] Status start();
@@ -51,8 +52,16 @@ class FileEncryption {
     // Several times a second, except during loading.
     void cron();
 
+    // Why a restart would lack a key.
+    enum class KeyFileStatus : std::uint8_t {
+        ok,
+        unreadable,
+        key_missing,
+        not_configured,  // the key file is fine, but the configuration does not name it
+    };
     struct Report {
         Bytes status;
+        KeyFileStatus key_file = KeyFileStatus::ok;
         std::string key_id{};          // empty if encryption is off
         std::string needed_key_ids{};  // separated by commas
         std::int64_t stale_files = 0;
@@ -66,6 +75,19 @@ class FileEncryption {
     struct Prepared {
         encryption::KeyRing ring;
         std::vector<DataFile> files;
+    };
+    struct KeyFile {
+        std::string path;  // empty: none is set
+        Result<encryption::KeyRing> ring;
+    };
+    struct Scan {
+        std::optional<KeyFile> in_use;
+        std::optional<KeyFile> configured;
+        std::vector<DataFile> files;
+    };
+    struct KeyFileState {
+        KeyFileStatus status = KeyFileStatus::ok;
+        std::string warning{};
     };
     struct Conversion {
         bool is_from_startup = false;
@@ -85,12 +107,20 @@ class FileEncryption {
     [[nodiscard]] Status start_scanner();
     void install_keys();
     void begin_scan();
+    void end_scan(Scan scan, bool had_writer);
+    [[nodiscard]] std::string why_restart_fails(const KeyFile& key_file) const;
+    [[nodiscard]] KeyFileState key_file_state_of(const Scan& scan) const;
+    void set_key_file_state(KeyFileState state);
     void continue_conversion();
     void end_conversion();
     void log_new_stale_files();
 
     const StorageDependencies& deps_;
     std::function<bool()> is_receiving_;
+    const StartCommand command_;
+    std::string startup_key_file_;
+    std::string key_file_;  // the last one that was set: a restart needs it until disabling has finished
+    KeyFileState key_file_state_;
     std::optional<Prepared> prepared_;
     OptionalKey current_key_;
     std::set<OptionalKey> writer_keys_;  // earlier keys, which a running save, rewrite or full sync may be using

@@ -17,6 +17,7 @@ from encryption import (A, B, C, PLANTED, header_key_ids, key_file, key_id, kill
 from group import call, linked, replica_of, replication, syncs, together
 from keel import both_snapshot_methods, config_get, keel_only, plain_only, wait_for
 from levels import voter_group, wait_until_ready
+from metrics_port import monitored, problems
 from resp import Error, encode
 
 pytestmark = keel_only
@@ -493,3 +494,57 @@ def test_a_cluster_node_restarts_after_a_rotation(start, keys):
     restart_with(nodes[0], keys(C))
     clusters.agreed(nodes)
     assert not clusters.missing(nodes, written) and not any(map(leaks, nodes))
+
+
+# ---- Problems
+
+def wait_for_key_file(server, status, *expected_problems):
+    wait_for(lambda: persistence(server)["encryption_key_file_status"] == status, 40, 0.05, "encryption_key_file_status:" + status)
+    assert {name for name in problems(server) if name.startswith("encryption_")} == set(expected_problems)
+
+
+def test_a_key_file_without_a_needed_key_is_a_problem_until_it_is_restored(saved, keys):
+    path = keys(A, name="data.key")
+    server = saved(path, monitored())
+    os.replace(keys(B), path)
+    wait_for_key_file(server, "key-missing", "encryption_key_missing")
+    os.replace(keys(B, A), path)  # the first step of a rotation
+    wait_for_key_file(server, "ok")
+    os.remove(path)
+    wait_for_key_file(server, "unreadable", "encryption_key_missing")
+    os.mkfifo(path)
+    server.wait_log("could not decrypt the data files: .* is a pipe", 40)
+    os.replace(keys(A), path)
+    wait_for_key_file(server, "ok")
+    assert server.log().count("%s lacks the key %s" % (path, key_id(A))) == 1
+
+
+def test_the_data_survives_the_loss_of_its_key(saved, keys):
+    path = keys(A, name="data.key")
+    server = saved(path, monitored())
+    before = digest(server)
+    os.replace(keys(B), path)
+    wait_for_key_file(server, "key-missing", "encryption_key_missing")
+    assert set_key_file(server, "") == "OK"
+    wait_for_status(server, "off")
+    wait_for_key_file(server, "ok")
+    assert set_key_file(server, path) == "OK"
+    wait_for_status(server, "on", B)
+    assert digest(crash(server)) == before
+
+
+def test_a_plain_snapshot_that_remains_is_a_problem(saved, keys):
+    server = saved("", monitored({**NO_AOF, "save": '""'}))
+    restart_with(server, keys(A))
+    wait_for_status(server, "stale-files", A)
+    wait_for_key_file(server, "ok", "encryption_stale_files")
+    assert call(server, "SAVE") == "OK"
+    wait_for_status(server, "on", A)
+    wait_for_key_file(server, "ok")
+
+
+def test_another_key_file_needs_a_config_rewrite(saved, keys):
+    server = saved(keys(A))
+    assert set_key_file(server, keys(A)) == "OK" and "CONFIG REWRITE" not in server.log()
+    assert set_key_file(server, keys(B, A)) == "OK"
+    server.wait_log("The key file is now .*b-a.key. A restart needs it: run CONFIG REWRITE")

@@ -72,7 +72,8 @@ inline constexpr Metric kPersistence[] = {
     describe("Rewrites, and failures since the last success"),
     counter("aof_rewrites", "keel_aof_rewrites_total"),
     gauge("aof_rewrites_consecutive_failures", "keel_aof_rewrites_consecutive_failures"),
-    describe("Size of the AOF now, and after the last rewrite or startup. Only with the AOF on"),
+    describe("Size of the AOF now, and after the last rewrite or startup, without the overhead of encryption. Only "
+             "with the AOF on"),
     gauge("aof_current_size", "redis_aof_current_size_bytes"),
     gauge("aof_base_size", "redis_aof_base_size_bytes"),
     describe("Bytes not yet written; 1 during an fsync; 1 if a rewrite is scheduled. Only with the AOF on"),
@@ -83,6 +84,9 @@ inline constexpr Metric kPersistence[] = {
     gauge("aof_delayed_fsync", "redis_aof_delayed_fsync"),
     describe("[Encryption at rest](../guides/encryption.md#monitoring): `off`, `converting`, `stale-files` or `on`"),
     state("encryption_status", "keel_encryption_status"),
+    describe("`ok`, or [why a restart would lack a key](../guides/encryption.md#a-missing-key): `unreadable`, "
+             "`key-missing` or `not-configured`"),
+    state("encryption_key_file_status", "keel_encryption_key_file_status"),
     describe("The ID of the key that encrypts new files, and the IDs of all keys in use. Empty if there is none"),
     info_only("encryption_key_id"),
     info_only("encryption_keys_needed"),
