@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <array>
 
-#include "conf/settings/sites.h"
 #include "protocol/base/bytes.h"
+#include "protocol/base/number.h"
 
 namespace keel::checks {
 namespace {
@@ -116,9 +116,12 @@ Status cluster_file(std::span<const std::string> words) {
     return words[0].empty() ? Status{kClusterFileEmpty} : Status{};
 }
 
-Status sites_outside_cluster(const SettingsView& settings) {
-    if (!settings.cluster_enabled || (settings.sites.name.empty() && settings.sites.peers.empty())) return {};
-    return Error{"site-name and site-peer are not allowed in cluster mode"};
+Status voter_count(std::span<const std::string> words) {
+    if (const std::int64_t count = parse_integer(words[0]).value_or(0); count <= 0 || count > 9 || count % 2 != 0)
+        return {};
+    return Error{
+        "consistency-voters has to be 0 or odd: an even number tolerates no more failures than the odd number below "
+        "it"};
 }
 
 }  // namespace keel::checks

@@ -6,7 +6,6 @@
 #include <span>
 #include <string>
 
-#include "conf/settings_view.h"
 #include "protocol/base/result.h"
 
 namespace keel::checks {
@@ -23,8 +22,6 @@ Status announced_address(std::span<const std::string> words);
 Status ipv4(std::span<const std::string> words);
 Status ipv6(std::span<const std::string> words);
 Status cluster_file(std::span<const std::string> words);
-
-// Involves several settings, so it runs after all of them are set.
-Status sites_outside_cluster(const SettingsView& settings);
+Status voter_count(std::span<const std::string> words);
 
 }  // namespace keel::checks

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Asking and changing. A change goes through four steps, and the first that fails ends it:
+// CONFIG GET and SET. A change takes these steps, and the first that fails ends it:
 //
-//     names known and allowed -> values fit (on a copy) -> directory entered, hooks agree -> done
-//                                                            `- undone in reverse: hooks see the old values again
+//     names known and allowed -> values valid, alone and together (on a copy) -> hooks -> applied
+//                                                                                 `- undone in reverse, with the old values
 #include "conf/config.h"
 
 #include <fmt/core.h>
@@ -27,7 +27,7 @@ Error refusal(Bytes name, const Error& why) {
 }
 
 Status may_set(const Parameter& parameter, Config::Caller caller) {
-    if (parameter.is(ParameterFlag::immutable)) return kImmutable;
+    if (!parameter.is_mutable()) return kImmutable;
     if (parameter.is(ParameterFlag::guarded) && !caller.may_set_guarded) return kGuarded;
     return {};
 }
@@ -42,16 +42,6 @@ Config::Config(Machine& machine, std::string product)
 Config::~Config() = default;
 
 void Config::on_directive(Bytes name, Directive directive) { directives_[std::string{name}] = std::move(directive); }
-
-void Config::on_change(std::initializer_list<Bytes> names, Hook hook) {
-    ChangeHook& added = hooks_.emplace_back();
-    added.run = std::move(hook);
-    for (const Bytes name : names) {
-        const Parameter* parameter = find_parameter(name);
-        KEEL_CHECK(parameter != nullptr);
-        added.parameters.push_back(parameter);
-    }
-}
 
 std::vector<Config::Pair> Config::get(std::span<const Bytes> patterns) const {
     std::map<std::string, Pair> found;  // by name in lower case; shown as it was asked for
@@ -80,8 +70,22 @@ Status Config::set(std::span<const std::pair<Bytes, Bytes>> pairs, Caller caller
         const auto& [name, value] = pairs[i];
         if (Status fits = parameters[i]->set_text(after, value); !fits) return refusal(name, fits.error());
     }
+    std::vector<Change> changes;
+    for (std::size_t i = 0; i < pairs.size(); ++i) {
+        const Parameter& parameter = *parameters[i];
+        if (parameter.is(ParameterFlag::reread) || parameter.text(after) != parameter.text(*settings_))
+            changes.push_back({pairs[i].first, &parameter});
+    }
+    if (handler_ != nullptr && !changes.empty()) {
+        if (const Status valid = handler_->validate(SettingsView{after}); !valid) {
+            const auto named = std::ranges::find_if(changes, [&valid](const Change& change) {
+                return valid.error().text().find(change.parameter->name()) != Bytes::npos;
+            });
+            return refusal((named != changes.end() ? *named : changes.front()).name, valid.error());
+        }
+    }
     std::swap(*settings_, after);
-    return apply(pairs, parameters, std::move(after));
+    return apply(changes, std::move(after));
 }
 
 // Loading comes first: clients treat that answer unlike a mistake of their own.
@@ -109,36 +113,28 @@ Status Config::check_names(std::span<const std::pair<Bytes, Bytes>> pairs, Calle
     return {};
 }
 
-// The settings are the new ones already; `old` is for the way back.
-Status Config::apply(std::span<const std::pair<Bytes, Bytes>> pairs, std::span<const Parameter* const> parameters,
-                     Settings&& old) {
-    std::vector<const ChangeHook*> ran;
-    for (std::size_t i = 0; i < pairs.size(); ++i) {
-        const Parameter& parameter = *parameters[i];
-        if (!parameter.is(ParameterFlag::reread) && parameter.text(*settings_) == parameter.text(old)) continue;
-        Status applied;
-        if (parameter.name() == "dir") applied = change_directory(std::string{pairs[i].second});
-        if (applied) applied = run_hooks_of(parameter, ran);
-        if (applied) continue;
-        const std::string entered = settings_->process.directory;
+// The settings are the new ones already. A hook that fails may have done half of its work, so it also runs again with `old`.
+Status Config::apply(std::span<const Change> changes, Settings&& old) {
+    std::vector<Hook> ran;
+    for (unsigned number = 0; number < kHookCount; ++number) {
+        const auto hook = static_cast<Hook>(number);
+        const auto cause =
+            std::ranges::find_if(changes, [hook](const Change& one) { return one.parameter->runs(hook); });
+        if (cause == changes.end()) continue;
+        ran.push_back(hook);
+        const Status done = run_hook(hook);
+        if (done) continue;
         *settings_ = std::move(old);
-        if (entered != settings_->process.directory) static_cast<void>(machine_.enter(settings_->process.directory));
-        for (auto hook = ran.rbegin(); hook != ran.rend(); ++hook) static_cast<void>((*hook)->run());
-        return refusal(pairs[i].first, applied.error());
+        for (auto undone = ran.rbegin(); undone != ran.rend(); ++undone) static_cast<void>(run_hook(*undone));
+        return refusal(cause->name, done.error());
     }
+    if (handler_ != nullptr) handler_->apply(ran);
     return {};
 }
 
-// A hook that fails counts as run: it may have done half of its work, and sees the old values again.
-Status Config::run_hooks_of(const Parameter& parameter, std::vector<const ChangeHook*>& ran) {
-    for (const ChangeHook& hook : hooks_) {
-        const auto& watched = hook.parameters;
-        if (std::find(watched.begin(), watched.end(), &parameter) == watched.end()) continue;
-        if (std::find(ran.begin(), ran.end(), &hook) != ran.end()) continue;
-        ran.push_back(&hook);
-        KEEL_TRY(hook.run());
-    }
-    return {};
+Status Config::run_hook(Hook hook) {
+    if (hook == Hook::directory) return change_directory(settings_->process.directory);
+    return handler_ != nullptr ? handler_->run_hook(hook) : Status{};
 }
 
 void Config::reduce(Bytes name, Bytes value) {

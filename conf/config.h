@@ -2,7 +2,7 @@
 //
 // The server's configuration: read once at the start, then asked and changed by CONFIG.
 //
-//     load --------> Settings <------- set (all or nothing) ----> hooks of the parts
+//     load --------> Settings <------- set (all or nothing) ----> Handler
 //      file, stdin,     |    ^--------- edit (REPLICAOF ...)
 //      options          `---> get, rewrite
 //
@@ -30,6 +30,7 @@
 #include "conf/arguments.h"
 #include "conf/machine.h"
 #include "conf/settings_view.h"
+#include "conf/traits.h"
 #include "protocol/base/result.h"
 
 namespace keel {
@@ -99,10 +100,23 @@ class Config {
     };
     Status set(std::span<const std::pair<Bytes, Bytes>> pairs, Caller caller);
 
-    // Runs after set() changed any of `names` (or was told the path of a file that may have changed: the TLS files),
-    // once for one set(). An Error undoes the set().
-    using Hook = std::function<Status()>;
-    void on_change(std::initializer_list<Bytes> names, Hook hook);
+    // The steps of set() and rewrite() that belong to the server.
+    class Handler {
+      public:
+        // For the settings as they would be.
+        [[nodiscard]] virtual Status validate(const SettingsView& settings) const = 0;
+        // At most once for each hook that a changed setting names. An Error undoes the set().
+        virtual Status run_hook(Hook hook) = 0;
+        // After every set() that has succeeded, with the hooks that it ran.
+        virtual void apply(std::span<const Hook> hooks) = 0;
+        // Why the server would not start again from the present settings.
+        [[nodiscard]] virtual Status check_restart() const = 0;
+
+      protected:
+        ~Handler() = default;
+    };
+    // Borrowed; null: there is none.
+    void set_handler(Handler* handler) { handler_ = handler; }
 
     // ---- CONFIG REWRITE. An error is ready to be replied.
 
@@ -121,9 +135,9 @@ class Config {
 
   private:
     class Reader;
-    struct ChangeHook {
-        std::vector<const Parameter*> parameters;
-        Hook run;
+    struct Change {
+        Bytes name;  // as the client has spelled it
+        const Parameter* parameter;
     };
     struct Owned {
         OwnLines lines;
@@ -140,9 +154,8 @@ class Config {
 
     Status check_names(std::span<const std::pair<Bytes, Bytes>> pairs, Caller caller,
                        std::vector<const Parameter*>& out) const;
-    Status apply(std::span<const std::pair<Bytes, Bytes>> pairs, std::span<const Parameter* const> parameters,
-                 Settings&& old);
-    Status run_hooks_of(const Parameter& parameter, std::vector<const ChangeHook*>& ran);
+    Status apply(std::span<const Change> changes, Settings&& old);
+    Status run_hook(Hook hook);
 
     static bool is_directive(Bytes name);  // known, and no parameter
     [[nodiscard]] std::string line_key(const std::vector<std::string>& words) const;
@@ -168,7 +181,7 @@ class Config {
     std::vector<std::string> notes_;
     std::map<std::string, Directive, std::less<>> directives_;
     std::map<std::string, Owned, std::less<>> owned_;
-    std::vector<ChangeHook> hooks_;
+    Handler* handler_ = nullptr;
 };
 
 }  // namespace keel

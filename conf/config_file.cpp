@@ -256,8 +256,6 @@ Status Config::after_load() {
     if (settings_->cluster.enabled && !settings_->replication.primary_host.empty()) {
         return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\n{}\n", product_, kReplicaInCluster)};
     }
-    if (const Status valid = checks::sites_outside_cluster(view_); !valid)
-        return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\n{}\n", product_, valid.error().text())};
     for (const StoreSettings& store : settings_->stores.all) {
         if (looks_like_pattern(store.prefix))
             add_note(pattern_prefix_warning(fmt::format("backing store '{}'", store.name), store.prefix,

@@ -47,7 +47,7 @@ Bytes near_name(Bytes name) {
         found = known;
     };
     for (const auto& [known, parameter] : parameter_names()) {
-        if (!parameter->is(ParameterFlag::hidden) || parameter->is(ParameterFlag::sensitive)) look_at(known);
+        if (!parameter->is(ParameterFlag::hidden) || parameter->is_secret()) look_at(known);
     }
     for (const Bytes directive : {"include", "user", "rename-command", "loadmodule"}) look_at(directive);
     return found;

@@ -318,7 +318,7 @@ Parameter&& Parameter::adjusted(Adjust adjust) && {
 }
 
 std::vector<std::string> Parameter::warnings(std::span<const std::string> arguments) const {
-    if (is(ParameterFlag::ignored)) return {fmt::format("The setting '{}' is ignored. {}", name_, help_)};
+    if (is_ignored()) return {fmt::format("The setting '{}' is ignored. {}", name_, help_)};
     if (const Status valid = is(ParameterFlag::lenient) ? check_(arguments) : Status{}; !valid)
         return {fmt::format("The value of '{}' is ignored. {}.", name_, valid.error().text())};
     return {};
@@ -350,41 +350,41 @@ std::string Parameter::default_text() const { return text(defaults()); }
 
 bool Parameter::is_default(const Settings& settings) const { return file_values(settings) == file_values(defaults()); }
 
-Parameter yes_no(Bytes name, Field<bool> field, ParameterFlags flags, Bytes help) {
-    return {name, std::make_unique<YesNo>(field), flags, help};
+Parameter yes_no(Bytes name, Field<bool> field, Traits traits, Bytes help) {
+    return {name, std::make_unique<YesNo>(field), traits, help};
 }
 
 template <typename T>
-Parameter integer(Bytes name, Field<T> field, Range range, ParameterFlags flags, Bytes help) {
-    return {name, std::make_unique<Integer<T>>(field, range), flags, help};
+Parameter integer(Bytes name, Field<T> field, Range range, Traits traits, Bytes help) {
+    return {name, std::make_unique<Integer<T>>(field, range), traits, help};
 }
-template Parameter integer(Bytes, Field<std::int32_t>, Range, ParameterFlags, Bytes);
-template Parameter integer(Bytes, Field<std::uint32_t>, Range, ParameterFlags, Bytes);
-template Parameter integer(Bytes, Field<std::int64_t>, Range, ParameterFlags, Bytes);
-template Parameter integer(Bytes, Field<std::uint64_t>, Range, ParameterFlags, Bytes);
+template Parameter integer(Bytes, Field<std::int32_t>, Range, Traits, Bytes);
+template Parameter integer(Bytes, Field<std::uint32_t>, Range, Traits, Bytes);
+template Parameter integer(Bytes, Field<std::int64_t>, Range, Traits, Bytes);
+template Parameter integer(Bytes, Field<std::uint64_t>, Range, Traits, Bytes);
 
-Parameter octal(Bytes name, Field<std::uint32_t> field, Range range, ParameterFlags flags, Bytes help) {
-    return {name, std::make_unique<Octal>(field, range), flags, help};
+Parameter octal(Bytes name, Field<std::uint32_t> field, Range range, Traits traits, Bytes help) {
+    return {name, std::make_unique<Octal>(field, range), traits, help};
 }
 
 template <typename T>
-Parameter memory(Bytes name, Field<T> field, Range range, ParameterFlags flags, Bytes help) {
-    return {name, std::make_unique<MemorySize<T>>(field, range), flags, help};
+Parameter memory(Bytes name, Field<T> field, Range range, Traits traits, Bytes help) {
+    return {name, std::make_unique<MemorySize<T>>(field, range), traits, help};
 }
-template Parameter memory(Bytes, Field<std::int64_t>, Range, ParameterFlags, Bytes);
-template Parameter memory(Bytes, Field<std::uint64_t>, Range, ParameterFlags, Bytes);
+template Parameter memory(Bytes, Field<std::int64_t>, Range, Traits, Bytes);
+template Parameter memory(Bytes, Field<std::uint64_t>, Range, Traits, Bytes);
 
-Parameter memory_or_percent(Bytes name, Field<BytesOrPercent> field, ParameterFlags flags, Bytes help) {
-    return {name, std::make_unique<MemoryOrPercent>(field), flags, help};
-}
-
-Parameter string(Bytes name, Field<std::string> field, ParameterFlags flags, Bytes help) {
-    return {name, std::make_unique<Text>(field), flags, help};
+Parameter memory_or_percent(Bytes name, Field<BytesOrPercent> field, Traits traits, Bytes help) {
+    return {name, std::make_unique<MemoryOrPercent>(field), traits, help};
 }
 
-Parameter any_of(Bytes name, Field<std::uint8_t> field, std::span<const Named<std::uint8_t>> words,
-                 ParameterFlags flags, Bytes help) {
-    return {name, std::make_unique<AnyOf>(field, words), flags, help};
+Parameter string(Bytes name, Field<std::string> field, Traits traits, Bytes help) {
+    return {name, std::make_unique<Text>(field), traits, help};
+}
+
+Parameter any_of(Bytes name, Field<std::uint8_t> field, std::span<const Named<std::uint8_t>> words, Traits traits,
+                 Bytes help) {
+    return {name, std::make_unique<AnyOf>(field, words), traits, help};
 }
 
 }  // namespace keel

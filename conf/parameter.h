@@ -3,9 +3,9 @@
 // A parameter: a name the operator may say, the field it stands for, and what may be said. Rows are written with
 // the makers below and read aloud:
 //
-//     integer("hz", at<&Process::hz>, {0, kMaxInt}, {}, "Runs of periodic background tasks per second.")
+//     integer("hz", at<&Process::hz>, {0, kMaxInt}, {kPublic, kLocal, kLive}, "Runs of periodic tasks per second.")
 //
-//     name, aliases | Kind: words <-> field | flags | check of our own | help
+//     name, aliases | Kind: words <-> field | Traits | check of our own | help
 //
 // Always true:
 //   1. set() either stores the value or leaves the field as it was and says why, in the words of the peers.
@@ -16,7 +16,6 @@
 // Not here: the rows (parameters_*.cpp), kinds of one parameter only (special_kinds.h), transactions (config.h).
 #pragma once
 
-#include <initializer_list>
 #include <limits>
 #include <memory>
 #include <optional>
@@ -25,6 +24,7 @@
 #include <type_traits>
 #include <vector>
 
+#include "conf/traits.h"
 #include "protocol/base/result.h"
 
 namespace keel {
@@ -53,34 +53,6 @@ inline constexpr Field<decltype(member_type(Member))> field{
     [](Settings& s) -> decltype(member_type(Member))& { return s.*AreaMember.*Member; },
     [](const Settings& s) -> const decltype(member_type(Member))& { return s.*AreaMember.*Member; }};
 
-enum class ParameterFlag : std::uint16_t {
-    immutable = 1,     // only in the file or on the command line
-    hidden = 2,        // answered by name, not by a pattern
-    guarded = 4,       // CONFIG SET needs enable-protected-configs
-    multi_word = 8,    // the value is a list of words
-    sensitive = 16,    // never shown in logs, SLOWLOG or MONITOR
-    not_loading = 32,  // CONFIG SET answers LOADING while data is loaded
-    ignored = 64,      // has no effect and warns when set; the help text gives the reason
-    reread = 128,      // names a file: setting it to the same name reads the file again
-    lenient = 256,     // in a file, a value that fails the check is skipped with a warning
-};
-
-class ParameterFlags {
-  public:
-    constexpr ParameterFlags() = default;
-    constexpr ParameterFlags(ParameterFlag flag) : bits_(static_cast<std::uint16_t>(flag)) {}
-    constexpr ParameterFlags(std::initializer_list<ParameterFlag> flags) {
-        for (const ParameterFlag flag : flags) bits_ |= static_cast<std::uint16_t>(flag);
-    }
-    [[nodiscard]] constexpr bool has(ParameterFlag flag) const {
-        return (bits_ & static_cast<std::uint16_t>(flag)) != 0;
-    }
-    constexpr void add(ParameterFlag flag) { bits_ |= static_cast<std::uint16_t>(flag); }
-
-  private:
-    std::uint16_t bits_ = 0;
-};
-
 // Where a value comes from. Some rules differ: a `save` line in a file adds to those before it.
 enum class Origin : std::uint8_t { file, command };
 
@@ -102,8 +74,8 @@ class Kind {
 
 class Parameter {
   public:
-    Parameter(Bytes name, std::unique_ptr<Kind> kind, ParameterFlags flags, Bytes help)
-        : name_(name), help_(help), kind_(std::move(kind)), flags_(flags) {}
+    Parameter(Bytes name, std::unique_ptr<Kind> kind, Traits traits, Bytes help)
+        : name_(name), help_(help), kind_(std::move(kind)), traits_(traits) {}
 
     // Row decorations, in the order they are read.
     Parameter&& also(Bytes alias) &&;  // another name for the same field
@@ -116,7 +88,12 @@ class Parameter {
     [[nodiscard]] Bytes name() const { return name_; }
     [[nodiscard]] const std::vector<Bytes>& aliases() const { return aliases_; }
     [[nodiscard]] Bytes help() const { return help_; }
-    [[nodiscard]] bool is(ParameterFlag flag) const { return flags_.has(flag); }
+    [[nodiscard]] bool is(ParameterFlag flag) const { return traits_.flags.has(flag); }
+    [[nodiscard]] bool is_secret() const { return traits_.secrecy == Secrecy::secret; }
+    [[nodiscard]] bool is_mutable() const { return traits_.application.is_mutable; }
+    [[nodiscard]] bool is_ignored() const { return !traits_.application.has_effect; }
+    [[nodiscard]] bool runs(Hook hook) const { return traits_.application.runs(hook); }
+    [[nodiscard]] Agreement agreement() const { return traits_.agreement; }
 
     // One warning if the setting is ignored, or if it is lenient and `arguments` are invalid.
     [[nodiscard]] std::vector<std::string> warnings(std::span<const std::string> arguments) const;
@@ -144,7 +121,7 @@ class Parameter {
     std::unique_ptr<Kind> kind_;
     Check check_ = nullptr;
     Adjust adjust_ = nullptr;
-    ParameterFlags flags_;
+    Traits traits_;
 };
 
 // ---- Makers of rows, by kind -------------------------------------------------------------------------------
@@ -167,21 +144,21 @@ struct Named {
     T value;
 };
 
-Parameter yes_no(Bytes name, Field<bool> field, ParameterFlags flags, Bytes help);
+Parameter yes_no(Bytes name, Field<bool> field, Traits traits, Bytes help);
 template <typename T>
-Parameter integer(Bytes name, Field<T> field, Range range, ParameterFlags flags, Bytes help);
-Parameter octal(Bytes name, Field<std::uint32_t> field, Range range, ParameterFlags flags, Bytes help);
+Parameter integer(Bytes name, Field<T> field, Range range, Traits traits, Bytes help);
+Parameter octal(Bytes name, Field<std::uint32_t> field, Range range, Traits traits, Bytes help);
 // A memory size ("64mb"). With an int64 field and a least of -1, "-1" is a value too.
 template <typename T>
-Parameter memory(Bytes name, Field<T> field, Range range, ParameterFlags flags, Bytes help);
-Parameter memory_or_percent(Bytes name, Field<BytesOrPercent> field, ParameterFlags flags, Bytes help);
-Parameter string(Bytes name, Field<std::string> field, ParameterFlags flags, Bytes help);
+Parameter memory(Bytes name, Field<T> field, Range range, Traits traits, Bytes help);
+Parameter memory_or_percent(Bytes name, Field<BytesOrPercent> field, Traits traits, Bytes help);
+Parameter string(Bytes name, Field<std::string> field, Traits traits, Bytes help);
 // One word out of a list. T is an enum class or bool.
 template <typename T, std::size_t N>
-Parameter choice(Bytes name, Field<T> field, const Named<T> (&words)[N], ParameterFlags flags, Bytes help);
+Parameter choice(Bytes name, Field<T> field, const Named<T> (&words)[N], Traits traits, Bytes help);
 // Any of the words of a list; the first word stands for none of them and goes alone.
-Parameter any_of(Bytes name, Field<std::uint8_t> field, std::span<const Named<std::uint8_t>> words,
-                 ParameterFlags flags, Bytes help);
+Parameter any_of(Bytes name, Field<std::uint8_t> field, std::span<const Named<std::uint8_t>> words, Traits traits,
+                 Bytes help);
 
 // "must be one of" and the words, for choice().
 std::string one_of_text(std::span<const Bytes> words);
@@ -228,8 +205,8 @@ class Choice final : public ChoiceKind {
 };
 
 template <typename T, std::size_t N>
-Parameter choice(Bytes name, Field<T> field, const Named<T> (&words)[N], ParameterFlags flags, Bytes help) {
-    return {name, std::unique_ptr<Kind>(new Choice<T>(field, words)), flags, help};
+Parameter choice(Bytes name, Field<T> field, const Named<T> (&words)[N], Traits traits, Bytes help) {
+    return {name, std::unique_ptr<Kind>(new Choice<T>(field, words)), traits, help};
 }
 
 }  // namespace keel

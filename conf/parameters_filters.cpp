@@ -30,34 +30,36 @@ class ProbabilityKind final : public Kind {
     Field<double> field_;
 };
 
-Parameter probability(Bytes name, Field<double> target, Bytes help) {
-    return {name, std::make_unique<ProbabilityKind>(target), {}, help};
+Parameter probability(Bytes name, Field<double> target, Traits traits, Bytes help) {
+    return {name, std::make_unique<ProbabilityKind>(target), traits, help};
 }
 
 }  // namespace
 
 void add_filter_rows(Rows& rows) {
     rows.push_back(
-        probability("bf-error-rate", filter_field<&FilterSettings::bloom_error_rate>,
+        probability("bf-error-rate", filter_field<&FilterSettings::bloom_error_rate>, {kPublic, kLocal, kLive},
                     "Default false positive rate of a new Bloom filter. A rate above 0.25 is treated as 0.25."));
     rows.push_back(integer("bf-initial-size", filter_field<&FilterSettings::bloom_capacity>, {1, kMaxFilterCapacity},
-                           {}, "Default capacity of a new Bloom filter."));
+                           {kPublic, kLocal, kLive}, "Default capacity of a new Bloom filter."));
     rows.push_back(integer("bf-expansion-factor", filter_field<&FilterSettings::bloom_expansion>,
-                           {0, kMaxFilterExpansion}, {},
+                           {0, kMaxFilterExpansion}, {kPublic, kLocal, kLive},
                            "Default growth factor of a new Bloom filter. 0 makes it non-scaling."));
     rows.push_back(integer("cf-initial-size", filter_field<&FilterSettings::cuckoo_capacity>, {2, kMaxFilterCapacity},
-                           {}, "Default capacity of a new cuckoo filter. A filter has at least two buckets."));
+                           {kPublic, kLocal, kLive},
+                           "Default capacity of a new cuckoo filter. A filter has at least two buckets."));
     rows.push_back(integer("cf-bucket-size", filter_field<&FilterSettings::cuckoo_bucket_size>,
-                           {1, kMaxCuckooBucketSize}, {},
+                           {1, kMaxCuckooBucketSize}, {kPublic, kLocal, kLive},
                            "Default number of items in each bucket of a new cuckoo filter."));
     rows.push_back(integer("cf-max-iterations", filter_field<&FilterSettings::cuckoo_max_iterations>,
-                           {1, kMaxCuckooIterations}, {},
+                           {1, kMaxCuckooIterations}, {kPublic, kLocal, kLive},
                            "Default number of items that a new cuckoo filter moves to free a slot, before it grows."));
     rows.push_back(
-        integer("cf-expansion-factor", filter_field<&FilterSettings::cuckoo_expansion>, {0, kMaxFilterExpansion}, {},
+        integer("cf-expansion-factor", filter_field<&FilterSettings::cuckoo_expansion>, {0, kMaxFilterExpansion},
+                {kPublic, kLocal, kLive},
                 "Default growth factor of a new cuckoo filter, rounded up to a power of two. 0 makes it non-scaling."));
     rows.push_back(integer("cf-max-expansions", filter_field<&FilterSettings::cuckoo_max_sub_filters>,
-                           {1, kMaxSubFilters}, {},
+                           {1, kMaxSubFilters}, {kPublic, kLocal, kLive},
                            "A cuckoo filter that has grown to this many sub-filters refuses further items."));
 }
 

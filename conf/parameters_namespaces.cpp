@@ -11,6 +11,7 @@
 #include <iterator>
 #include <utility>
 
+#include "conf/compared_values.h"
 #include "conf/namespace_lines.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
@@ -89,7 +90,8 @@ class NamespaceLines final : public Kind {
 void add_namespace_rows(Rows& rows) {
     rows.emplace_back(
         "namespace", std::make_unique<NamespaceLines>(),
-        ParameterFlags{ParameterFlag::not_loading, ParameterFlag::multi_word},
+        Traits{
+            kPublic, compared::namespaces, Hook::namespaces, {ParameterFlag::not_loading, ParameterFlag::multi_word}},
         "Rules for the keys with a prefix. One line per namespace. Options and defaults: db 0; maxmemory 0, its own "
         "limit; policy, as maxmemory-policy, but noeviction with consistency or a feed; consistency eventual, the "
         "lowest level of its writes; ordered no, an index for KEYRANGE, SCAN and KEYS; feed, the key of a stream that "

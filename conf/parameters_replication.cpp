@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/checks.h"
+#include "conf/compared_values.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/special_kinds.h"
@@ -28,112 +29,127 @@ constexpr Named<Replication::PropagationError> kPropagationError[] = {
     {"panic-on-replicas", Replication::PropagationError::panic_on_replicas}};
 
 void add_replica(Rows& rows) {
-    rows.push_back(replica_of({ParameterFlag::immutable, ParameterFlag::multi_word},
+    rows.push_back(replica_of({kPublic, kLocal, kAtStartup, ParameterFlag::multi_word},
                               "Replicate from the given primary. Use the REPLICAOF command to change it at run time.")
                        .also("slaveof"));
-    rows.push_back(string("masterauth", repl<&Replication::primary_auth>, ParameterFlag::sensitive,
+    rows.push_back(string("masterauth", repl<&Replication::primary_auth>, {kSecret, kLocal, kLive},
                           "Password with which this server authenticates to its primary and to other voters.")
                        .also("primaryauth"));
-    rows.push_back(string("masteruser", repl<&Replication::primary_user>, ParameterFlag::sensitive,
+    rows.push_back(string("masteruser", repl<&Replication::primary_user>, {kSecret, kLocal, kLive},
                           "ACL user for masterauth. If unset, the default user.")
                        .also("primaryuser"));
     rows.push_back(
         yes_no(
-            "replica-serve-stale-data", repl<&Replication::serve_stale_data>, {},
+            "replica-serve-stale-data", repl<&Replication::serve_stale_data>, {kPublic, kLocal, kLive},
             "Keep serving reads while the link to the primary is down. With no, the replica returns MASTERDOWN errors.")
             .also("slave-serve-stale-data"));
-    rows.push_back(
-        yes_no("replica-read-only", repl<&Replication::read_only>, {}, "Refuse writes from clients on a replica.")
-            .also("slave-read-only"));
-    rows.push_back(yes_no("replica-ignore-maxmemory", repl<&Replication::ignore_maxmemory>, {},
+    rows.push_back(yes_no("replica-read-only", repl<&Replication::read_only>, {kPublic, kLocal, kLive},
+                          "Refuse writes from clients on a replica.")
+                       .also("slave-read-only"));
+    rows.push_back(yes_no("replica-ignore-maxmemory", repl<&Replication::ignore_maxmemory>, {kPublic, kLocal, kLive},
                           "Do not evict keys on a replica: it receives the evictions of its primary.")
                        .also("slave-ignore-maxmemory"));
-    rows.push_back(yes_no("replica-lazy-flush", repl<&Replication::lazy_flush>, ParameterFlag::ignored,
+    rows.push_back(yes_no("replica-lazy-flush", repl<&Replication::lazy_flush>, {kPublic, kLocal, kIgnored},
                           "A full sync always frees the old data in the background.")
                        .also("slave-lazy-flush"));
     rows.push_back(yes_no("replica-ignore-disk-write-errors", repl<&Replication::ignore_disk_write_errors>,
-                          ParameterFlag::ignored,
+                          {kPublic, kLocal, kIgnored},
                           "A replica always keeps applying the replication stream after a disk error."));
-    rows.push_back(integer("replica-priority", repl<&Replication::priority>, {0, kMaxInt}, {},
+    rows.push_back(integer("replica-priority", repl<&Replication::priority>, {0, kMaxInt}, {kPublic, kLocal, kLive},
                            "Failover priority; lower values are preferred and 0 prevents promotion. keel's Sentinel "
                            "prefers the replica with the newest data and uses the priority to break ties.")
                        .also("slave-priority"));
-    rows.push_back(yes_no("replica-announced", repl<&Replication::announced>, {},
+    rows.push_back(yes_no("replica-announced", repl<&Replication::announced>, {kPublic, kLocal, kLive},
                           "Include this replica in the replies of SENTINEL REPLICAS."));
     rows.push_back(
-        string("replica-announce-ip", repl<&Replication::announce_ip>, ParameterFlag::lenient,
+        string("replica-announce-ip", repl<&Replication::announce_ip>, {kPublic, kLocal, kLive, ParameterFlag::lenient},
                "Address that this server announces to its primary, to voters and to Sentinels, for use behind NAT.")
             .checked(checks::announced_address)
             .also("slave-announce-ip"));
-    rows.push_back(integer("replica-announce-port", repl<&Replication::announce_port>, kPort, {},
+    rows.push_back(integer("replica-announce-port", repl<&Replication::announce_port>, kPort, {kPublic, kLocal, kLive},
                            "Port that is announced with replica-announce-ip. 0 announces the listening port.")
                        .also("slave-announce-port"));
     rows.push_back(choice("repl-diskless-load", repl<&Replication::diskless_load>, kDisklessLoad,
-                          {ParameterFlag::ignored, ParameterFlag::not_loading},
+                          {kPublic, kLocal, kIgnored, ParameterFlag::not_loading},
                           "A replica always writes the snapshot to a temporary file before loading it."));
     rows.push_back(memory("replica-full-sync-buffer-limit", repl<&Replication::full_sync_buffer_limit_bytes>,
-                          {0, kMaxLong}, {},
+                          {0, kMaxLong}, {kPublic, kLocal, kLive},
                           "Maximum size of the replication stream that a replica buffers during a full "
                           "resynchronization. 0 uses the hard limit of client-output-buffer-limit replica."));
-    rows.push_back(integer("replica-keep-data-time", repl<&Replication::keep_data_s>, {0, kMaxInt}, {},
+    rows.push_back(integer("replica-keep-data-time", repl<&Replication::keep_data_s>, {0, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Seconds for which a replica keeps its data, and can be promoted, after its primary has "
                            "restarted empty. 0 resynchronizes immediately."));
 }
 
 void add_primary(Rows& rows) {
     rows.push_back(
-        yes_no("repl-diskless-sync", repl<&Replication::diskless_sync>, {},
+        yes_no("repl-diskless-sync", repl<&Replication::diskless_sync>, {kPublic, kLocal, kLive},
                "Send the snapshot of a full resynchronization directly to the replicas, without writing a file."));
-    rows.push_back(integer("repl-diskless-sync-delay", repl<&Replication::diskless_sync_delay_s>, {0, kMaxInt}, {},
+    rows.push_back(integer("repl-diskless-sync-delay", repl<&Replication::diskless_sync_delay_s>, {0, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Seconds to wait for more replicas, which then share one diskless snapshot."));
     rows.push_back(integer(
-        "repl-diskless-sync-max-replicas", repl<&Replication::diskless_sync_max_replicas>, {0, kMaxInt}, {},
+        "repl-diskless-sync-max-replicas", repl<&Replication::diskless_sync_max_replicas>, {0, kMaxInt},
+        {kPublic, kLocal, kLive},
         "Number of waiting replicas that ends repl-diskless-sync-delay early. 0 always waits for the full delay."));
-    rows.push_back(yes_no("dual-channel-replication-enabled", repl<&Replication::dual_channel>, {},
+    rows.push_back(yes_no("dual-channel-replication-enabled", repl<&Replication::dual_channel>,
+                          {kPublic, kLocal, kLive},
                           "Transfer the snapshot of a full resynchronization over a second connection, with Valkey's "
                           "protocol. Not needed between keel servers."));
-    rows.push_back(yes_no("repl-rdb-channel", repl<&Replication::rdb_channel>, ParameterFlag::hidden,
+    rows.push_back(yes_no("repl-rdb-channel", repl<&Replication::rdb_channel>,
+                          {kPublic, kLocal, kLive, ParameterFlag::hidden},
                           "Transfer the snapshot of a full resynchronization over a second connection, with the "
                           "protocol of Redis 8. Not needed between keel servers."));
-    rows.push_back(yes_no("repl-disable-tcp-nodelay", repl<&Replication::disable_tcp_nodelay>, {},
+    rows.push_back(yes_no("repl-disable-tcp-nodelay", repl<&Replication::disable_tcp_nodelay>, {kPublic, kLocal, kLive},
                           "Turn off TCP_NODELAY on links to replicas: fewer packets, more replication lag."));
-    rows.push_back(integer("repl-timeout", repl<&Replication::timeout_s>, {1, kMaxInt}, {},
+    rows.push_back(integer("repl-timeout", repl<&Replication::timeout_s>, {1, kMaxInt}, {kPublic, kLocal, kLive},
                            "Seconds without traffic after which either side closes a replication link."));
-    rows.push_back(integer("repl-ping-replica-period", repl<&Replication::ping_period_s>, {1, kMaxInt}, {},
-                           "Seconds between the pings that a primary sends to its replicas.")
+    rows.push_back(integer("repl-ping-replica-period", repl<&Replication::ping_period_s>, {1, kMaxInt},
+                           {kPublic, kLocal, kLive}, "Seconds between the pings that a primary sends to its replicas.")
                        .also("repl-ping-slave-period"));
-    rows.push_back(integer("verify-interval", repl<&Replication::verify_interval_s>, {0, kMaxInt}, {},
+    rows.push_back(integer("verify-interval", repl<&Replication::verify_interval_s>, {0, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Seconds between automatic VERIFY checks of a primary's replicas. 0 disables them."));
-    rows.push_back(memory("repl-backlog-size", repl<&Replication::backlog_bytes>, {1, kMaxLong}, {},
+    rows.push_back(memory("repl-backlog-size", repl<&Replication::backlog_bytes>, {1, kMaxLong},
+                          {kPublic, kLocal, kLive},
                           "Size of the replication backlog. A replica that has missed fewer bytes than this reconnects "
                           "with a partial resynchronization."));
-    rows.push_back(integer("repl-backlog-ttl", repl<&Replication::backlog_ttl_s>, {0, kMaxLong}, {},
+    rows.push_back(integer("repl-backlog-ttl", repl<&Replication::backlog_ttl_s>, {0, kMaxLong},
+                           {kPublic, kLocal, kLive},
                            "Seconds without replicas after which a primary frees the backlog. 0 keeps it."));
-    rows.push_back(integer("min-replicas-to-write", repl<&Replication::min_replicas_to_write>, {0, kMaxInt}, {},
+    rows.push_back(integer("min-replicas-to-write", repl<&Replication::min_replicas_to_write>, {0, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Refuse writes unless this many replicas are connected with a lag of at most "
                            "min-replicas-max-lag. 0 disables the check.")
                        .also("min-slaves-to-write"));
-    rows.push_back(integer("min-replicas-max-lag", repl<&Replication::min_replicas_max_lag_s>, {0, kMaxInt}, {},
+    rows.push_back(integer("min-replicas-max-lag", repl<&Replication::min_replicas_max_lag_s>, {0, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Maximum seconds since a replica's last acknowledgement for it to count toward "
                            "min-replicas-to-write. 0 disables the check.")
                        .also("min-slaves-max-lag"));
-    rows.push_back(integer("min-sentinels-to-write", repl<&Replication::min_sentinels_to_write>, {0, 100}, {},
+    rows.push_back(integer("min-sentinels-to-write", repl<&Replication::min_sentinels_to_write>, {0, 100},
+                           {kPublic, kLocal, kLive},
                            "Refuse writes unless this many Sentinels currently name this server as the primary. Limits "
                            "the writes lost in a network partition. 0 disables the check."));
-    rows.push_back(integer("min-sentinels-max-lag", repl<&Replication::min_sentinels_max_lag_s>, {3, kMaxInt}, {},
+    rows.push_back(integer("min-sentinels-max-lag", repl<&Replication::min_sentinels_max_lag_s>, {3, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Seconds for which a Sentinel's last message counts toward min-sentinels-to-write."));
-    rows.push_back(choice("propagation-error-behavior", repl<&Replication::propagation_error>, kPropagationError, {},
+    rows.push_back(choice("propagation-error-behavior", repl<&Replication::propagation_error>, kPropagationError,
+                          {kPublic, kLocal, kLive},
                           "What happens when a command from the primary or in the AOF fails. ignore: the failure is "
                           "logged; a replica resynchronizes, and the AOF loader skips the command. panic-on-replicas: "
                           "a replica exits instead. panic: in addition, such an AOF is not loaded."));
 }
 
 void add_voters(Rows& rows) {
-    rows.push_back(integer("consistency-voters", repl<&Replication::consistency_voters>, {0, 9}, {},
+    rows.push_back(integer("consistency-voters", repl<&Replication::consistency_voters>, {0, 9},
+                           {kPublic, compared::voter_count, Hook::voters},
                            "Number of voting servers. A write acknowledged by a majority of them (see WAIT) survives "
-                           "failover. 0 disables voting."));
+                           "failover. 0 disables voting.")
+                       .checked(checks::voter_count));
     rows.push_back(
-        integer("consistency-replace-time", repl<&Replication::voter_replace_s>, {0, kMaxInt}, {},
+        integer("consistency-replace-time", repl<&Replication::voter_replace_s>, {0, kMaxInt}, {kPublic, kLocal, kLive},
                 "Seconds after which another replica replaces an unreachable voter. 0 disables this timeout."));
 }
 
@@ -151,29 +167,32 @@ Status check_group_name(std::span<const std::string> words) {
 
 void add_consistency(Rows& rows) {
     rows.push_back(user_levels(
-        ParameterFlag::multi_word,
+        {kPublic, compared::user_levels, kLive, ParameterFlag::multi_word},
         "Consistency level of the requests of ACL users. A connection or a request can choose another one with "
         "CONSISTENCY."));
-    rows.push_back(integer(
-        "consistency-timeout", repl<&Replication::consistency_timeout_ms>, {1, kMaxConsistencyTimeoutMs}, {},
-        "Milliseconds that a request waits for its consistency level before it gets UNCERTAIN or TRYAGAIN."));
+    rows.push_back(
+        integer("consistency-timeout", repl<&Replication::consistency_timeout_ms>, {1, kMaxConsistencyTimeoutMs},
+                {kPublic, kLocal, kLive},
+                "Milliseconds that a request waits for its consistency level before it gets UNCERTAIN or TRYAGAIN."));
     rows.push_back(yes_no(
-        "consistency-lease-reads", repl<&Replication::lease_reads>, {},
+        "consistency-lease-reads", repl<&Replication::lease_reads>, {kPublic, kLocal, kLive},
         "Answer QUORUM and STRONG reads without a round trip to the voters. Relies on clocks that run at the same "
         "rate, and delays elections by up to a second. Set it on all voters."));
-    rows.push_back(integer(
-        "consistency-election-timeout", repl<&Replication::election_timeout_ms>, {0, kMaxConsistencyTimeoutMs}, {},
-        "Milliseconds without a reply from the primary after which the voters elect another one: 0, or at least "
-        "500. With 0 they wait 15 seconds after the link has failed, which leaves the failover to Sentinel. Not "
-        "for cluster mode.")
-                       .checked(check_election_timeout));
+    rows.push_back(
+        integer(
+            "consistency-election-timeout", repl<&Replication::election_timeout_ms>, {0, kMaxConsistencyTimeoutMs},
+            {kPublic, kLocal, kLive},
+            "Milliseconds without a reply from the primary after which the voters elect another one: 0, or at least "
+            "500. With 0 they wait 15 seconds after the link has failed, which leaves the failover to Sentinel. Not "
+            "for cluster mode.")
+            .checked(check_election_timeout));
+    rows.push_back(
+        string("consistency-group-name", repl<&Replication::group_name>, {kPublic, kLocal, kLive},
+               "Name under which a voter answers the SENTINEL discovery commands of client libraries. Not for cluster "
+               "mode.")
+            .checked(check_group_name));
     rows.push_back(string(
-        "consistency-group-name", repl<&Replication::group_name>, {},
-        "Name under which a voter answers the SENTINEL discovery commands of client libraries. Not for cluster "
-        "mode.")
-                       .checked(check_group_name));
-    rows.push_back(string(
-        "allow-mismatch", repl<&Replication::allowed_mismatches>, {},
+        "allow-mismatch", repl<&Replication::allowed_mismatches>, {kPublic, kLocal, kLive},
         "Settings that may differ between this node and its peers, as one string with spaces between the names. Such "
         "a difference is not reported, and prevents no promotion or slot migration."));
 }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "conf/checks.h"
+#include "conf/compared_values.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/site_name.h"
@@ -116,27 +117,33 @@ class SitePeerLines final : public Kind {
 }  // namespace
 
 void add_site_rows(Rows& rows) {
-    rows.push_back(string("site-name", kSiteSetting<&SiteSettings::name>, {},
+    rows.push_back(string("site-name", kSiteSetting<&SiteSettings::name>, {kPublic, compared::site_name, kLive},
                           "Name of this site in an active-active group, the same on a primary and its replicas.")
                        .checked(check_site_name));
-    rows.emplace_back("site-peer", std::make_unique<SitePeerLines>(), ParameterFlag::multi_word,
+    rows.emplace_back("site-peer", std::make_unique<SitePeerLines>(),
+                      Traits{kPublic, compared::site_peers, kLive, ParameterFlag::multi_word},
                       "Name of another site, and HOST:PORT of each of its servers. One line per site; a line with "
                       "this site's name is ignored. CONFIG SET replaces the whole list.");
-    rows.push_back(string("site-user", kSiteSetting<&SiteSettings::user>, ParameterFlag::sensitive,
+    rows.push_back(string("site-user", kSiteSetting<&SiteSettings::user>, {kSecret, kLocal, kLive},
                           "ACL user for site-auth. If unset, the default user."));
     rows.push_back(string("site-auth", kSiteSetting<&SiteSettings::password>,
-                          {ParameterFlag::sensitive, ParameterFlag::hidden},
+                          {kSecret, compared::site_password, kLive, ParameterFlag::hidden},
                           "Password with which this server authenticates to other sites."));
-    rows.push_back(memory("site-journal-size", kSiteSetting<&SiteSettings::journal_bytes>, {1, kMaxLong}, {},
+    rows.push_back(memory("site-journal-size", kSiteSetting<&SiteSettings::journal_bytes>, {1, kMaxLong},
+                          {kPublic, kLocal, kLive},
                           "Uncompressed size of the changes kept for other sites at which writes to shared keys get "
                           "SITEFULL."));
-    rows.push_back(memory("site-journal-memory", kSiteSetting<&SiteSettings::journal_memory_bytes>, {0, kMaxLong}, {},
+    rows.push_back(memory("site-journal-memory", kSiteSetting<&SiteSettings::journal_memory_bytes>, {0, kMaxLong},
+                          {kPublic, kLocal, kLive},
                           "Bytes of the journal that stay in memory, at least 128kb. Older changes move to disk."));
-    rows.push_back(integer("site-max-clock-skew", kSiteSetting<&SiteSettings::max_clock_skew_ms>, {0, kMaxInt}, {},
+    rows.push_back(integer("site-max-clock-skew", kSiteSetting<&SiteSettings::max_clock_skew_ms>, {0, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Milliseconds by which another site's clock may be ahead before its link stops."));
-    rows.push_back(integer("site-timeout", kSiteSetting<&SiteSettings::timeout_ms>, {1000, kMaxInt}, {},
+    rows.push_back(integer("site-timeout", kSiteSetting<&SiteSettings::timeout_ms>, {1000, kMaxInt},
+                           {kPublic, kLocal, kLive},
                            "Milliseconds without data from another site after which its link reconnects."));
-    rows.push_back(yes_no("site-local-conditions", kSiteSetting<&SiteSettings::allows_local_conditions>, {},
+    rows.push_back(yes_no("site-local-conditions", kSiteSetting<&SiteSettings::allows_local_conditions>,
+                          {kPublic, compared::site_conditions, kLive},
                           "Allow conditional writes such as SET NX, and WATCH, on shared keys. The condition is "
                           "checked only at this site, so it can succeed at two sites."));
 }

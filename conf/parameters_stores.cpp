@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "conf/compared_values.h"
 #include "conf/key_prefix.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
@@ -198,7 +199,7 @@ class StoreLines final : public Kind {
 void add_store_rows(Rows& rows) {
     rows.emplace_back(
         "backing-store", std::make_unique<StoreLines>(),
-        ParameterFlags{ParameterFlag::not_loading, ParameterFlag::multi_word},
+        Traits{kPublic, compared::stores, Hook::stores, {ParameterFlag::not_loading, ParameterFlag::multi_word}},
         "Keys with this prefix are loaded from a database by keel-store (read-through), and also saved to it, "
         "before the reply (write-through) or after it (write-behind). One line per store. Options and "
         "defaults: type string (or hash); db 0; fresh 300, seconds until a value is loaded again; stale 0, "

@@ -119,6 +119,8 @@ std::string FileRewriter::text() const {
 
 Status Config::rewrite(Scope scope) {
     if (file_.empty()) return kNoFile;
+    if (const Status starts = handler_ != nullptr ? handler_->check_restart() : Status{}; !starts)
+        return Error{"ERR Rewriting config file: " + std::string{starts.error().text()}};
     std::string old_text;
     if (machine_.exists(file_)) {
         auto content = machine_.read(file_);

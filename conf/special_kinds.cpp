@@ -316,36 +316,32 @@ std::string notify_text(std::uint32_t flags) {
     return out;
 }
 
-Parameter save_points(ParameterFlags flags, Bytes help) {
-    return {"save", std::make_unique<SavePoints>(), flags, help};
+Parameter save_points(Traits traits, Bytes help) { return {"save", std::make_unique<SavePoints>(), traits, help}; }
+
+Parameter user_levels(Traits traits, Bytes help) {
+    return {"consistency-user", std::make_unique<UserLevels>(), traits, help};
 }
 
-Parameter user_levels(ParameterFlags flags, Bytes help) {
-    return {"consistency-user", std::make_unique<UserLevels>(), flags, help};
+Parameter output_limits(Traits traits, Bytes help) {
+    return {"client-output-buffer-limit", std::make_unique<OutputLimits>(), traits, help};
 }
 
-Parameter output_limits(ParameterFlags flags, Bytes help) {
-    return {"client-output-buffer-limit", std::make_unique<OutputLimits>(), flags, help};
+Parameter oom_score_values(Traits traits, Bytes help) {
+    return {"oom-score-adj-values", std::make_unique<OomScoreValues>(), traits, help};
 }
 
-Parameter oom_score_values(ParameterFlags flags, Bytes help) {
-    return {"oom-score-adj-values", std::make_unique<OomScoreValues>(), flags, help};
+Parameter notify_events(Traits traits, Bytes help) {
+    return {"notify-keyspace-events", std::make_unique<NotifyEvents>(), traits, help};
 }
 
-Parameter notify_events(ParameterFlags flags, Bytes help) {
-    return {"notify-keyspace-events", std::make_unique<NotifyEvents>(), flags, help};
+Parameter bind_addresses(Traits traits, Bytes help) {
+    return {"bind", std::make_unique<BindAddresses>(), traits, help};
 }
 
-Parameter bind_addresses(ParameterFlags flags, Bytes help) {
-    return {"bind", std::make_unique<BindAddresses>(), flags, help};
-}
+Parameter replica_of(Traits traits, Bytes help) { return {"replicaof", std::make_unique<ReplicaOf>(), traits, help}; }
 
-Parameter replica_of(ParameterFlags flags, Bytes help) {
-    return {"replicaof", std::make_unique<ReplicaOf>(), flags, help};
-}
-
-Parameter latency_percentiles(ParameterFlags flags, Bytes help) {
-    return {"latency-tracking-info-percentiles", std::make_unique<LatencyPercentiles>(), flags, help};
+Parameter latency_percentiles(Traits traits, Bytes help) {
+    return {"latency-tracking-info-percentiles", std::make_unique<LatencyPercentiles>(), traits, help};
 }
 
 }  // namespace keel

@@ -18,14 +18,14 @@
 
 namespace keel {
 
-Parameter save_points(ParameterFlags flags, Bytes help);
-Parameter output_limits(ParameterFlags flags, Bytes help);
-Parameter oom_score_values(ParameterFlags flags, Bytes help);
-Parameter notify_events(ParameterFlags flags, Bytes help);
-Parameter bind_addresses(ParameterFlags flags, Bytes help);
-Parameter replica_of(ParameterFlags flags, Bytes help);
-Parameter latency_percentiles(ParameterFlags flags, Bytes help);
-Parameter user_levels(ParameterFlags flags, Bytes help);
+Parameter save_points(Traits traits, Bytes help);
+Parameter output_limits(Traits traits, Bytes help);
+Parameter oom_score_values(Traits traits, Bytes help);
+Parameter notify_events(Traits traits, Bytes help);
+Parameter bind_addresses(Traits traits, Bytes help);
+Parameter replica_of(Traits traits, Bytes help);
+Parameter latency_percentiles(Traits traits, Bytes help);
+Parameter user_levels(Traits traits, Bytes help);
 
 // The letters of notify-keyspace-events for NotifyFlag bits: 'A' if it covers, then g$lshzxetd, then nKEmSTIV.
 std::string notify_text(std::uint32_t flags);

@@ -22,7 +22,6 @@
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
-#include "server/compared_settings.h"
 #include "server/core/cold_keys.h"
 #include "server/core/request_tracer.h"
 #include "server/debug/key_digests.h"
@@ -181,6 +180,34 @@ void apply_feed_settings(Server& server) {
     server.removals.set_last_value_reader(
         [&writer](const Database& db, const Entry& entry) { writer.keep_last_value(db, entry); });
     server.feeds->directory().configure();
+}
+
+void apply_store_settings(Server& server) {
+    if (!server.stores) {
+        if (server.settings.stores.all.empty() || server.sentinel) return;
+        server.stores = make_stores(server);
+        server.backed_slots = server.stores.get();
+        server.evictor.set_cached_rows(server.stores.get());
+        server.settings_comparison.publish(stores::kLifetimesSetting,
+                                           [&server] { return server.stores->published_lifetimes(); });
+    }
+    server.stores->apply_settings();
+    update_loads_keys(server);
+}
+
+void apply_namespace_settings(Server& server) {
+    if (server.sentinel || (!server.namespace_limits && server.settings.namespaces.all.empty())) return;
+    server.namespace_limits.reset();
+    server.keyspace.configure_namespaces(server.settings);
+    server.namespace_levels.update();
+    apply_feed_settings(server);
+    const auto make_cooling = [&server](const Namespace& space) -> std::unique_ptr<LimitCooling> {
+        return std::make_unique<tier::NamespaceCooling>(server.tier, space, server.settings.tier, server.clock);
+    };
+    if (server.keyspace.namespaces() == nullptr) return;
+    server.namespace_limits =
+        std::make_unique<NamespaceLimits>(server.keyspace, server.evictor, server.reclaimer, server.dispatcher,
+                                          make_cooling, server.settings, server.clock);
 }
 
 [[gnu::noinline]] std::uint64_t cluster_buffer_bytes(Server& server) {
@@ -366,7 +393,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       confirmations(waiters, replicator, append_log),
       failover(replication_deps),
       verification(replication_deps),
-      settings_comparison(settings.replication.allowed_mismatches),
+      settings_comparison({settings, [this](Bytes name) { return users.find(name) != nullptr; }, shares_keys}),
       settings_exchange(replication_deps, settings_comparison),
       discovery(replication_deps, pubsub),
       consistency(*this),
@@ -420,6 +447,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       shutdown(*this),
       loop(*this) {
     facts.started_us = clock.steady_us();
+    facts.snapshot_path_at_start = join_path(settings.process.directory, settings.snapshot.file);
     clients.set_on_open([this](Session& session) { acl::greet(users, session); });
     clients.set_on_secured([this](Session& session, const std::vector<std::string>& names) {
         if (names.empty()) return;
@@ -460,10 +488,6 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     dispatcher.context().encode_value = rdb::dump_value;
     if (cluster) set_up_fanout(*this);
     apply_settings();
-    apply_store_settings();
-    apply_namespace_settings();
-    register_compared_settings(settings_comparison, config, users);
-    register_compared_site_settings(settings_comparison, settings.sites, shares_keys);
     schedule_tasks(*this);
     facts.memory_at_start = used_memory();
     clients.oversized().set_baseline(facts.memory_at_start);
@@ -479,6 +503,8 @@ const char* server_mode(const Server& server) {
 void Server::apply_settings() {
     const Memory& memory = settings.memory;
     keyspace.ages.set_policy(memory.policy, memory);
+    keyspace.set_touch_on_write_only(ignores_reads(memory.policy));
+    evictor.set_importing(settings.process.import_mode);
     const std::uint32_t events = settings.notifications.keyspace_events;
     effects.set_tells_members((events & kNotifySubkeys) != 0 && (events & kNotifyHash) != 0);
     keyspace.lazy_expire = memory.lazy_expire;
@@ -489,45 +515,29 @@ void Server::apply_settings() {
     call_logs.slow.trim(logged.slow_max_entries);
     call_logs.large_request.trim(logged.large_request_max_entries);
     call_logs.large_reply.trim(logged.large_reply_max_entries);
+    for (CallLog* const log : {&call_logs.slow, &call_logs.large_request, &call_logs.large_reply})
+        log->set_entry_limits(logged.entry_max_arguments, logged.entry_max_string_bytes);
     dispatcher.traces().apply_settings();
     call_recorder.update_thresholds();
+    replicator.look_at_settings();
+    if (cluster) cluster->look_at_settings();
+    apply_store_settings(*this);
+    apply_namespace_settings(*this);
+    clients.each([](Session& session) {  // their levels are found again at the next request
+        if (session.is_obeyed) return;
+        session.is_eventual = false;
+        session.consistency.min_level = ConsistencyLevel::eventual;
+    });
+    clients.evict_clients();
 }
 
 Status Server::apply_tier_settings() {
-    KEEL_TRY(Tier::check_settings(settings));
     if (!tier && settings.tier.mode != TierMode::off && !sentinel)
         tier = std::make_unique<Tier>(
             keyspace, settings, clock, random, poller, lazy_free, loading, [this] { return evictor.used_bytes(); },
             [this] { return clients.memory_bytes(); });
     loads_keys = loads_keys || tier;
     return tier ? tier->apply_settings() : Status{};
-}
-
-void Server::apply_store_settings() {
-    if (!stores) {
-        if (settings.stores.all.empty() || sentinel) return;
-        stores = make_stores(*this);
-        backed_slots = stores.get();
-        evictor.set_cached_rows(stores.get());
-        settings_comparison.publish(stores::kLifetimesSetting, [this] { return stores->published_lifetimes(); });
-    }
-    stores->apply_settings();
-    update_loads_keys(*this);
-}
-
-void Server::apply_namespace_settings() {
-    if (sentinel || (!namespace_limits && settings.namespaces.all.empty())) return;
-    namespace_limits.reset();
-    keyspace.configure_namespaces(settings);
-    namespace_levels.update();
-    apply_feed_settings(*this);
-    clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
-    const auto make_cooling = [this](const Namespace& space) -> std::unique_ptr<LimitCooling> {
-        return std::make_unique<tier::NamespaceCooling>(tier, space, settings.tier, clock);
-    };
-    if (keyspace.namespaces() != nullptr)
-        namespace_limits =
-            std::make_unique<NamespaceLimits>(keyspace, evictor, reclaimer, dispatcher, make_cooling, settings, clock);
 }
 
 Status Server::rename_commands() {

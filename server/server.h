@@ -95,6 +95,7 @@ struct ProcessFacts {
     std::string executable;
     std::vector<std::string> arguments;  // as the process was called, for DEBUG RESTART
     std::string start_directory;         // the working directory before `dir` changed it; empty: unknown
+    std::string snapshot_path_at_start;  // `dir` and `dbfilename`
     std::string run_id = secret_hex(40);
     std::int64_t started_us = 0;  // steady
     std::uint64_t memory_at_start = 0;
@@ -225,14 +226,11 @@ struct Server {
     Shutdown shutdown;
     Loop loop;
 
-    // Takes the settings that parts keep in a form of their own; after start and after every CONFIG SET.
+    // Updates all that is derived from the settings, at startup and after every change. It is cheap, repeatable, and
+    // cannot fail. What can fail or is costly has a hook (setting_hooks.h).
     void apply_settings();
-    // The same for the tier, which it creates when it is first needed.
+    // The hook of the tier, which it creates when it is first needed.
     Status apply_tier_settings();
-    // The same for the backing stores. It cannot be undone, so it is no hook: it follows a successful CONFIG SET.
-    void apply_store_settings();
-    // Likewise for the namespaces, and after the stores.
-    void apply_namespace_settings();
 
     // Takes over facts.renames; the error says which line of the configuration cannot be done, as Redis words it.
     Status rename_commands();

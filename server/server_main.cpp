@@ -30,7 +30,6 @@
 #include "server/http/metrics_port.h"
 #include "server/info/crash_state.h"
 #include "server/metrics/cycle_clock.h"
-#include "server/namespaces/namespace_settings.h"
 #include "server/net/listener.h"
 #include "server/otlp/exporter.h"
 #include "server/process/build_facts.h"
@@ -42,11 +41,10 @@
 #include "server/process/version.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
+#include "server/setting_checks.h"
 #include "server/sites/site_service.h"
 #include "server/setting_hooks.h"
 #include "server/storage/file_encryption.h"
-#include "server/stores/backing_stores.h"
-#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -104,42 +102,29 @@ int serve_as_sentinel(Server& server) {
     return end(server);
 }
 
-// Loads the ACL users and the TLS files. Checks the audit and OTLP settings, and that there is an address to listen on.
+// Loads the ACL users and the TLS files, and checks the audit and OTLP settings.
 Status configure_access(Server& server) {
-    const SettingsView& settings = server.settings;
     KEEL_TRY(acl::load_users(server.access));
     KEEL_TRY(server.audit.configure());
     KEEL_TRY(server.exporter->configure());
-    const bool no_tcp = settings.network.bind.empty() || (settings.network.port == 0 && settings.tls.port == 0);
-    if (no_tcp && settings.network.unix_socket.empty()) return Error{"Configured to not listen anywhere, exiting."};
-    if (settings.tls.port != 0 || settings.tls.replication || settings.tls.cluster || settings.tls.metrics) {
-        if (const Status made = server.tls.configure(settings.tls); !made)
-            return Error{fmt::format("Failed to configure TLS: {}", made.error().text())};
-    }
-    return {};
-}
-
-Status check_feature_settings(const SettingsView& settings) {
-    KEEL_TRY(BackingStores::check_settings(settings));
-    return check_namespace_settings(settings, !settings.replication.primary_host.empty());
+    KEEL_TRY(check_addresses(server.settings));
+    return load_tls_files(server);
 }
 
 // --check-config. Opens no port and writes no file, so it can run while a server uses the same configuration.
 Status check_config(Config& config, ProcessFacts facts) {
     KEEL_TRY(log_open({}));  // standard output
-    KEEL_TRY(refuse_unsafe(config.settings()));
-    KEEL_TRY(Tier::check_settings(config.settings()));
-    KEEL_TRY(check_feature_settings(config.settings()));
+    KEEL_TRY(validate(config.settings()));
     KEEL_TRY(check_log_file(config.settings().logging.file));
     KEEL_TRY(apply_locale(config.settings().process));
     const SystemClock clock;
     Server server{config, clock, std::move(facts)};
     KEEL_TRY(server.rename_commands());
-    KEEL_TRY(server.settings_comparison.check_allowed_names());
     KEEL_TRY(configure_access(server));
     KEEL_TRY(server.sentinel ? Status{} : server.file_encryption->prepare_keys());
     if (!server.sentinel) warn_of_directory(server.settings);
     for (const std::string& note : config.notes()) log_warning("{}", note);
+    for (const std::string& warning : setting_warnings(server)) log_warning("{}", warning);
     fmt::print("The configuration is valid.\n");
     return {};
 }
@@ -148,8 +133,7 @@ int serve(Config& config, ProcessFacts facts) {
     const SettingsView& settings = config.settings();
     const SystemClock clock;
     if (const Status opened = open_log(settings.logging); !opened) return fail(opened.error().text());
-    if (const Status safe = refuse_unsafe(settings); !safe) return fail_logged(safe.error().text());
-    if (const Status valid = check_feature_settings(settings); !valid) return fail_logged(valid.error().text());
+    if (const Status valid = validate(settings); !valid) return fail_logged(valid.error().text());
     if (facts.sentinel) log_role('X');
     const bool supervised = greet_supervisor(settings.process);
     if (settings.process.daemonize && !supervised) daemonize();
@@ -158,11 +142,10 @@ int serve(Config& config, ProcessFacts facts) {
     if (const Status fits = fit_clients_to_file_limit(config); !fits) return fail_logged(fits.error().text());
 
     Server server{config, clock, std::move(facts)};
-    const CrashReportScope crash_report{config, [&server] { write_crash_state(server); }};
+    apply_crash_settings(settings);
+    const CrashReportScope crash_report{[&server] { write_crash_state(server); }};
     if (const Status& started = server.background.started(); !started) return fail_logged(started.error().text());
     if (const Status renamed = server.rename_commands(); !renamed) return fail(renamed.error().text());
-    if (const Status known = server.settings_comparison.check_allowed_names(); !known)
-        return fail_logged(known.error().text());
     if (const Status ready = configure_access(server); !ready) return fail_logged(ready.error().text());
     config.own_lines("user", [&server] { return acl::user_lines(server.access); });
     auto listeners = Listeners::open(server.poller.context(), settings.network, settings.tls.port);
@@ -170,14 +153,14 @@ int serve(Config& config, ProcessFacts facts) {
     server.listeners = *std::move(listeners);
     if (const Status opened = server.audit.open(); !opened) return fail_logged(opened.error().text());
     server.call_recorder.update_thresholds();
-    auto pid_file = adopt_process_settings(config, server.background);
+    auto pid_file = adopt_process_settings(settings.process, server.background);
     if (!pid_file) return fail_logged(pid_file.error().text());
     server.shutdown.set_pid_file(*std::move(pid_file));
     if (const Status opened = server.metrics_port->listen(); !opened) return fail_logged(opened.error().text());
     if (const Status ready = server.sentinel ? Status{} : server.file_encryption->start(); !ready)
         return fail_logged(ready.error().text());
     if (const Status opened = server.apply_tier_settings(); !opened) return fail_logged(opened.error().text());
-    follow_settings(server);
+    SettingHooks hooks{server};
     log_notice("Server initialized");
     if (!server.sentinel) {
         warn_of_machine(settings);

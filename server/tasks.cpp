@@ -187,11 +187,7 @@ void sample_statistics(Stats& stats, const Clock& clock) {
 void schedule_periodic_tasks(Server& server) {
     Scheduler& scheduler = server.scheduler;
     scheduler.add_periodic([&server] { server.keyspace.set_now(server.clock.wall_ms()); });
-    scheduler.add_periodic([&settings = server.settings] {
-        // A shorter period than two rounds would fire on a healthy loop.
-        if (const std::int64_t period_ms = settings.debug.watchdog_period_ms; period_ms > 0)
-            feed_watchdog(std::max<std::int64_t>(period_ms, 2000 / settings.process.hz));
-    });
+    scheduler.add_periodic([&server] { feed_watchdog(server.settings); });
     scheduler.add_periodic([&server] { sample_statistics(server.stats, server.clock); });
     scheduler.add_periodic([&server] {
         if (!server.hot_keys.overdue()) return;

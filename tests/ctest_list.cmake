@@ -331,6 +331,7 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
+              test_config_restart
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket test_verify

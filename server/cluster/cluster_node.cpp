@@ -18,6 +18,7 @@
 #include "replication/node.h"
 #include "replication/stream_reader.h"
 #include "server/audit/audit_log.h"
+#include "server/cluster/cluster_settings.h"
 #include "server/cluster/dependencies.h"
 #include "server/core/waiters.h"
 #include "server/observers/pubsub.h"
@@ -29,12 +30,6 @@
 #include "server/storage/migrations.h"
 
 namespace keel {
-
-namespace {
-
-constexpr int kBusDistance = 10000;  // from the client port to the bus port
-
-}  // namespace
 
 ClusterNode::ClusterNode(const ClusterDependencies& deps)
     : deps_(deps),
@@ -74,15 +69,10 @@ Status ClusterNode::open() {
         origin_ = text ? Origin::empty_file : Origin::no_file;
         log_notice("No cluster configuration found, I'm {}", rules_.nodes().self().id);
     }
+    bus_port_ = static_cast<std::uint16_t>(cluster_bus_port(deps_.settings));
     look_at_settings();
-    const int port = bus_port();
-    if (port > 65535)
-        return Error{fmt::format(
-            "The cluster bus port would be {} (the client port + {}), which is above 65535. Choose a lower `port`, or "
-            "set `cluster-port`",
-            port, kBusDistance)};
     if (const cluster::Node* const primary = rules_.nodes().self().primary) replicate_from(*primary);
-    return links_.listen(static_cast<std::uint16_t>(port));
+    return links_.listen(bus_port_);
 }
 
 Status ClusterNode::begin() {
@@ -108,13 +98,8 @@ Status ClusterNode::begin() {
 // An empty file stays empty until begin() has accepted it.
 std::uint64_t ClusterNode::save() { return has_begun_ || origin_ != Origin::empty_file ? file_.save() : 0; }
 
-int ClusterNode::bus_port() const {
-    if (settings().bus_port != 0) return settings().bus_port;
-    const int port = deps_.settings.network.port;
-    return (uses_tls() || port == 0 ? deps_.settings.tls.port : port) + kBusDistance;
-}
-
 void ClusterNode::look_at_settings() {
+    if (bus_port_ == 0) return;
     const keel::Cluster& settings = deps_.settings.cluster;
     const Network& network = deps_.settings.network;
     const Tls& tls = deps_.settings.tls;
@@ -124,7 +109,7 @@ void ClusterNode::look_at_settings() {
     const cluster::Endpoint at{.ip = settings.announce_ip,
                                .port = port(settings.announce_port, network.port),
                                .tls_port = port(settings.announce_tls_port, tls.port),
-                               .bus_port = port(settings.announce_bus_port, bus_port())};
+                               .bus_port = port(settings.announce_bus_port, bus_port_)};
     rules_.configure_self(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
                           settings.replica_no_failover || data().bypasses_voters || data().lacks_settings);
     rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6,

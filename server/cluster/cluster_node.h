@@ -107,7 +107,6 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
 
   private:
     [[nodiscard]] bool has_synced_with_primary() const;
-    [[nodiscard]] int bus_port() const;
 
     const ClusterDependencies& deps_;
     BusLinks links_;
@@ -121,6 +120,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
     cluster::Departures departures_;
     enum class Origin : std::uint8_t { saved, no_file, empty_file } origin_ = Origin::saved;
     bool has_begun_ = false;
+    std::uint16_t bus_port_ = 0;  // from open() on; CONFIG SET port does not move it
     cluster::SlotSet shard_slots_;
     std::int64_t slots_changed_us_ = 0;
     bool has_changed_ = false;

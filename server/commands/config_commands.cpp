@@ -11,7 +11,6 @@
 #include "protocol/base/log.h"
 #include "server/acl/access.h"
 #include "server/server.h"
-#include "server/storage/file_encryption.h"
 
 namespace keel {
 
@@ -63,9 +62,6 @@ Status ConfigCommands::set(Context& cx) {
                                 .loading = server_.loading.active()};
     KEEL_TRY(check_key_file_combination(pairs));
     KEEL_TRY(server_.config.set(pairs, caller));
-    if (assigned_value(pairs, "encryption-key-file")) server_.file_encryption->apply_keys();
-    server_.apply_store_settings();
-    server_.apply_namespace_settings();
     for (const auto& [name, value] : pairs) {
         const std::string argument{value};
         for (const std::string& warning : find_parameter(name)->warnings({&argument, 1})) log_warning("{}", warning);

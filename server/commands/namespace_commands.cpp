@@ -46,7 +46,6 @@ Status NamespaceCommands::change(Context& cx, Bytes value) {
         const std::size_t at = text.find(kBeforeCause);
         return at == Bytes::npos ? std::move(set) : Error{fmt::format("ERR {}", text.substr(at + kBeforeCause.size()))};
     }
-    server_.apply_namespace_settings();
     log_notice("Namespaces changed: {}", user_data(value));
     cx.reply().ok();
     return {};

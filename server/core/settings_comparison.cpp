@@ -6,18 +6,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "conf/compared_values.h"
+#include "conf/parameters.h"
+#include "conf/settings/replication.h"
+#include "conf/settings_view.h"
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
 
 namespace keel {
 
 namespace {
-
-std::vector<std::string> setting_names_in(Bytes list) {
-    std::vector<std::string> names;
-    if (!split_words(lower(list), names)) names.emplace_back(list);
-    return names;
-}
 
 std::string summarize_differences(const std::vector<profile::Difference>& differences) {
     constexpr std::size_t kMaxListed = 5;
@@ -30,12 +28,11 @@ std::string summarize_differences(const std::vector<profile::Difference>& differ
 
 }  // namespace
 
-Status SettingsComparison::check_allowed_names() const {
-    for (const std::string& name : setting_names_in(allowed_)) {
-        if (!readers_.contains(name))
-            return Error{fmt::format("`allow-mismatch` names {}, which nodes do not compare", quoted(name))};
+SettingsComparison::SettingsComparison(ComparedNode node) : node_(std::move(node)) {
+    for (const Parameter& parameter : parameters()) {
+        if (const Agreement read = parameter.agreement(); read != kLocal)
+            readers_.emplace(parameter.name(), [this, read] { return read(node_); });
     }
-    return {};
 }
 
 const std::string& SettingsComparison::refresh() {
@@ -45,7 +42,7 @@ const std::string& SettingsComparison::refresh() {
             if (auto setting = read()) own.emplace(name, *std::move(setting));
         }
     }
-    for (const std::string& name : setting_names_in(allowed_)) {
+    for (const std::string& name : compared::names_in(node_.settings.replication.allowed_mismatches)) {
         if (const auto found = own.find(name); found != own.end()) found->second.kind = profile::Kind::allowed;
     }
     std::string text = profile::encode(own);

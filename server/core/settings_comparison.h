@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Compares the settings that must be equal on the nodes of a deployment. A feature registers a setting once, in
-// server/compared_settings.cpp; everything else follows from its profile::Kind.
+// Compares the settings that must be equal on the nodes of a deployment. A setting's definition names its
+// compared value (conf/compared_values.h); everything else follows from that value's profile::Kind.
 //
-//     add() ─> own profile ─┬─ replication links (server/replication/settings_exchange.h) ─┬─> set_peers() ─> log, INFO
-//                           `─ the cluster bus (server/cluster/shard_settings.h) ──────────´
+//     own profile ─┬─ replication links (server/replication/settings_exchange.h) ─┬─> set_peers() ─> log, INFO
+//                  `─ the cluster bus (server/cluster/shard_settings.h) ──────────´
 //
 // Invariants:
 //   1. A peer without a valid profile has no mismatch, and nothing is refused because of it.
@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "conf/traits.h"
 #include "protocol/base/result.h"
 #include "protocol/base/setting_profile.h"
 
@@ -24,7 +25,7 @@ namespace keel {
 
 class SettingsComparison {
   public:
-    // How often the transports read the settings again. Polling also covers state without a CONFIG SET hook.
+    // How often the transports read the settings again. Polling also covers ACL users and the group of sites.
     static constexpr std::int64_t kPollUs = 500'000;
 
     // Returns nothing while the setting has no effect. The result must not contain secrets.
@@ -37,15 +38,11 @@ class SettingsComparison {
     };
     using Peers = std::map<std::string, Peer>;
 
-    // `allowed` is the setting `allow-mismatch`, and may change.
-    explicit SettingsComparison(const std::string& allowed) : allowed_(allowed) {}
+    explicit SettingsComparison(ComparedNode node);
 
-    void add(std::string name, Reader read) { readers_.emplace(std::move(name), std::move(read)); }
     // For a value that peers use, but do not compare. Its kind must be `allowed`.
     void publish(std::string name, Reader read) { published_.emplace(std::move(name), std::move(read)); }
     [[nodiscard]] const std::map<std::string, Reader>& registered() const { return readers_; }
-    // Fails if `allow-mismatch` names a setting that is not registered.
-    [[nodiscard]] Status check_allowed_names() const;
 
     // Reads the settings again, and returns this node's profile.
     const std::string& refresh();
@@ -56,7 +53,7 @@ class SettingsComparison {
   private:
     void compare_with(Bytes relation, Bytes address, Peer& peer) const;
 
-    const std::string& allowed_;
+    const ComparedNode node_;
     std::map<std::string, Reader> readers_;
     std::map<std::string, Reader> published_;
     std::string text_;

@@ -12,6 +12,8 @@
 
 namespace keel {
 
+namespace {
+
 Status check_feed_keys(const SettingsView& settings) {
     for (const NamespaceSettings& space : settings.namespaces.all) {
         const std::string streams = space.slot_feed_prefix();
@@ -25,26 +27,29 @@ Status check_feed_keys(const SettingsView& settings) {
     return {};
 }
 
-Status check_namespace_settings(const SettingsView& settings, bool is_replica) {
+}  // namespace
+
+Status check_namespace_settings(const SettingsView& settings) {
     KEEL_TRY(check_feed_keys(settings));
     const int databases = settings.cluster_enabled ? settings.cluster.databases : settings.process.databases;
-    const bool is_voter = settings.replication.consistency_voters > 0;
     for (const NamespaceSettings& space : settings.namespaces.all) {
         if (space.db >= databases) {
             return Error{fmt::format("Namespace '{}' names db {}, but `{}` is {}", space.name, space.db,
                                      settings.cluster_enabled ? "cluster-databases" : "databases", databases)};
         }
-        if (space.level == ConsistencyLevel::eventual || (is_replica && !is_voter)) continue;
-        if (!is_voter) {
-            return Error{
-                fmt::format("Namespace '{}' has consistency {}, which needs `consistency-voters`: 1 on a single "
-                            "server, 3 or more in a group",
-                            space.name, level_name(space.level))};
-        }
-        if (space.level == ConsistencyLevel::strong && !settings.aof.enabled)
-            return Error{
-                fmt::format("Namespace '{}' has consistency strong, which needs `appendonly yes`", space.name)};
     }
+    return {};
+}
+
+Status check_namespace_level(const SettingsView& settings, const NamespaceSettings& space) {
+    if (space.level != ConsistencyLevel::eventual && settings.replication.consistency_voters == 0) {
+        return Error{
+            fmt::format("Namespace '{}' has consistency {}, which needs `consistency-voters`: 1 on a single "
+                        "server, 3 or more in a group",
+                        space.name, level_name(space.level))};
+    }
+    if (space.level == ConsistencyLevel::strong && !settings.aof.enabled)
+        return Error{fmt::format("Namespace '{}' has consistency strong, which needs `appendonly yes`", space.name)};
     return {};
 }
 

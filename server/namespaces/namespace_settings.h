@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// What the `namespace` lines require of the other settings, at startup and after each CONFIG SET.
+// What the `namespace` lines require of the other settings (server/setting_checks.h).
 #pragma once
 
 #include "conf/settings_view.h"
@@ -8,9 +8,11 @@
 
 namespace keel {
 
-// `is_replica`: a replica that is no voter has the same lines as its primary, but provides no level.
-[[nodiscard]] Status check_namespace_settings(const SettingsView& settings, bool is_replica);
-// The part of that which depends on the backing stores.
-[[nodiscard]] Status check_feed_keys(const SettingsView& settings);
+struct NamespaceSettings;
+
+[[nodiscard]] Status check_namespace_settings(const SettingsView& settings);
+// Why this server could not provide the namespace's level as a primary. Such settings are valid: a replica that does not
+// vote has the same lines as its primary, and the recovery of a lost majority switches voting off.
+[[nodiscard]] Status check_namespace_level(const SettingsView& settings, const NamespaceSettings& space);
 
 }  // namespace keel

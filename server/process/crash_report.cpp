@@ -12,7 +12,7 @@
 #include <exception>
 #include <new>
 
-#include "conf/config.h"
+#include "conf/settings_view.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "protocol/base/check.h"
@@ -154,6 +154,13 @@ void handle(int signal, void (*handler)(int, siginfo_t*, void*), int flags) {
     sigaction(signal, &action, nullptr);
 }
 
+void set_watchdog_timer(std::int64_t period_ms) {
+    itimerval timer{};
+    timer.it_value.tv_sec = static_cast<time_t>(period_ms / 1000);
+    timer.it_value.tv_usec = static_cast<suseconds_t>(period_ms % 1000 * 1000);
+    setitimer(ITIMER_REAL, &timer, nullptr);
+}
+
 }  // namespace
 
 void install_crash_report() {
@@ -176,29 +183,24 @@ void remove_crash_report() {
     std::set_new_handler(nullptr);
 }
 
-CrashReportScope::CrashReportScope(Config& config, std::function<void()> write_state)
-    : write_state_(std::move(write_state)) {
-    const auto follow = [&config]() -> Status {
-        if (config.settings().logging.crash_log) install_crash_report();
-        else remove_crash_report();
-        return {};
-    };
-    (void)follow();
-    config.on_change({"crash-log-enabled"}, follow);
-    config.on_change({"watchdog-period"}, [&config]() -> Status {
-        feed_watchdog(config.settings().debug.watchdog_period_ms);
-        return {};
-    });
+void apply_crash_settings(const SettingsView& settings) {
+    if (settings.logging.crash_log)
+        install_crash_report();
+    else
+        remove_crash_report();
+    if (settings.debug.watchdog_period_ms == 0) set_watchdog_timer(0);
+}
+
+CrashReportScope::CrashReportScope(std::function<void()> write_state) : write_state_(std::move(write_state)) {
     g_write_state = &write_state_;
 }
 
 CrashReportScope::~CrashReportScope() { g_write_state = nullptr; }
 
-void feed_watchdog(std::int64_t period_ms) {
-    itimerval timer{};
-    timer.it_value.tv_sec = static_cast<time_t>(period_ms / 1000);
-    timer.it_value.tv_usec = static_cast<suseconds_t>(period_ms % 1000 * 1000);
-    setitimer(ITIMER_REAL, &timer, nullptr);
+// A period below two runs of the periodic tasks would expire on a healthy event loop.
+void feed_watchdog(const SettingsView& settings) {
+    if (const std::int64_t period_ms = settings.debug.watchdog_period_ms; period_ms > 0)
+        set_watchdog_timer(std::max<std::int64_t>(period_ms, 2000 / settings.process.hz));
 }
 
 }  // namespace keel

@@ -26,17 +26,20 @@
 
 namespace keel {
 
-class Config;
+struct SettingsView;
 
 // Once in main(); from then on crashes are reported, without what only a server knows.
 void install_crash_report();
 // For crash-log-enabled no: faults have their default effect again.
 void remove_crash_report();
 
-// While this object lives, reports include what `write_state` logs. Follows crash-log-enabled and watchdog-period.
+// Applies crash-log-enabled, and stops the watchdog if watchdog-period is 0.
+void apply_crash_settings(const SettingsView& settings);
+
+// While this object lives, reports include what `write_state` logs.
 class CrashReportScope {
   public:
-    CrashReportScope(Config& config, std::function<void()> write_state);
+    explicit CrashReportScope(std::function<void()> write_state);
     ~CrashReportScope();
     CrashReportScope(const CrashReportScope&) = delete;
     CrashReportScope& operator=(const CrashReportScope&) = delete;
@@ -45,7 +48,7 @@ class CrashReportScope {
     std::function<void()> write_state_;
 };
 
-// Starts the time over after which SIGALRM comes; 0 stops it. To be called again and again by what must not stall.
-void feed_watchdog(std::int64_t period_ms);
+// Restarts the timer of watchdog-period, at whose end SIGALRM logs a stack trace. A periodic task.
+void feed_watchdog(const SettingsView& settings);
 
 }  // namespace keel

@@ -108,14 +108,6 @@ int g_daemon_pipe = -1;  // to the waiting parent
 
 // How SORT ALPHA compares. A name that the machine does not know leaves it as it was; that of the environment, which an ssh
 // client may have brought, is no reason to end a start.
-Status set_collation(const Process& process) {
-    if (std::setlocale(LC_COLLATE, process.collate.c_str()) != nullptr) return {};
-    if (!process.collate.empty()) return Error{"Invalid locale name"};
-    log_warning("The locale that LANG or LC_* name is not installed: SORT ALPHA compares bytes");
-    std::setlocale(LC_COLLATE, "C");
-    return {};
-}
-
 // Of the primary, a replica or a child: the place among the values.
 Status adjust_oom_score(const Process& settings, std::size_t who = 0) {
     using O = Process::OomScore;
@@ -142,14 +134,14 @@ void disable_huge_pages(const Process& settings) {
     if (settings.disable_thp) prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 }
 
-void set_log_style(const Logging& settings) {
-    log_style(static_cast<LogFormat>(settings.format), static_cast<LogTimestamp>(settings.timestamp));
-}
-
 }  // namespace
 
+void apply_log_settings(const Logging& settings) {
+    log_style(static_cast<LogFormat>(settings.format), static_cast<LogTimestamp>(settings.timestamp));
+    log_level(static_cast<LogLevel>(settings.level));
+}
+
 Status open_log(const Logging& settings) {
-    set_log_style(settings);
     LogTarget target;
     target.file = settings.file;
     target.syslog = settings.syslog;
@@ -163,7 +155,7 @@ Status open_log(const Logging& settings) {
             fmt::format("\n*** FATAL CONFIG FILE ERROR (keel {}) ***\n>>> 'logfile {}'\nCan't open the log file: {}\n",
                         kKeelVersion, quoted(settings.file), why)};
     }
-    log_level(static_cast<LogLevel>(settings.level));
+    apply_log_settings(settings);
     return {};
 }
 
@@ -345,6 +337,14 @@ Status fit_clients_to_file_limit(Config& config) {
     return {};
 }
 
+Status set_collation(const Process& process) {
+    if (std::setlocale(LC_COLLATE, process.collate.c_str()) != nullptr) return {};
+    if (!process.collate.empty()) return Error{"Invalid locale name"};
+    log_warning("The locale that LANG or LC_* name is not installed: SORT ALPHA compares bytes");
+    std::setlocale(LC_COLLATE, "C");
+    return {};
+}
+
 Status apply_locale(const Process& process) {
     if (!set_collation(process)) {
         return Error{fmt::format("Unknown locale '{}' in locale-collate: `locale -a` lists those of this machine",
@@ -353,9 +353,7 @@ Status apply_locale(const Process& process) {
     return {};
 }
 
-Result<std::string> adopt_process_settings(Config& config, Background& background) {
-    const SettingsView& settings = config.settings();
-    const Process& process = settings.process;
+Result<std::string> adopt_process_settings(const Process& process, Background& background) {
     KEEL_TRY(apply_locale(process));
     std::string pid_file = leave_process_id(process);
     disable_huge_pages(process);
@@ -363,15 +361,6 @@ Result<std::string> adopt_process_settings(Config& config, Background& backgroun
     // By itself: it was there before, and inherits nothing.
     background.submit([list = process.background_cpus] { bind_thread("bio-cpulist", list); });
     (void)adjust_oom_score(process);
-    config.on_change({"locale-collate"}, [&process] { return set_collation(process); });
-    config.on_change({"log-format", "log-timestamp-format"}, [&logging = settings.logging]() -> Status {
-        set_log_style(logging);
-        return {};
-    });
-    config.on_change({"loglevel"}, [&logging = settings.logging]() -> Status {
-        log_level(static_cast<LogLevel>(logging.level));
-        return {};
-    });
     return pid_file;
 }
 

@@ -16,6 +16,8 @@ class Background;
 
 // Log, level and syslog as the settings say.
 Status open_log(const Logging& settings);
+// The level and the format.
+void apply_log_settings(const Logging& settings);
 
 // Whether a supervisor (upstart, systemd) started us, as far as `supervised` wants to know; tells it that we start.
 // To be called once, before daemonize(), which is not for the supervised.
@@ -52,12 +54,13 @@ std::uint32_t reserve_client_files(const SettingsView& settings, int* refusal = 
 // The same at the start: lowers maxclients to what fits, with lines in the log. An error if nobody fits.
 Status fit_clients_to_file_limit(Config& config);
 
-// Applies the pid file, out-of-memory score, processors, transparent huge pages and collation, and follows CONFIG SET of the
-// collation and the log. Returns the path of the pid file, if one was written.
+// Applies the pid file, out-of-memory score, processors, transparent huge pages and collation. Returns the path of the pid
+// file, if one was written.
 // An error, before anything else is done, if the machine does not know the locale.
-Result<std::string> adopt_process_settings(Config& config, Background& background);
+Result<std::string> adopt_process_settings(const Process& process, Background& background);
 
-// Applies locale-collate.
+// Applies locale-collate. The first has the error text of CONFIG SET, and the second that of a start.
+Status set_collation(const Process& process);
 Status apply_locale(const Process& process);
 
 // Applies the first or second of oom-score-adj-values. Logs a failure.

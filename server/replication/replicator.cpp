@@ -107,6 +107,7 @@ Status Replicator::begin() {
     const bool leads = settings.primary_host.empty();
     KEEL_TRY(parts.deps.settings_exchange.begin());
     KEEL_TRY(parts.voters.join(parts.loaded.place));
+    parts.has_begun = true;
     parts_->check_activity();
     if (auto place = std::exchange(parts.loaded.place, std::nullopt)) {
         // A voter logs and acknowledges a queued command before it runs.
@@ -395,7 +396,7 @@ std::optional<std::string> Replicator::Parts::key_with_field_ttls() const {
 // ---- Voters
 
 Status Replicator::look_at_voters() {
-    KEEL_TRY(parts_->voters.check_setting());
+    if (!parts_->has_begun) return {};  // begin() reads the setting
     const bool wanted = parts_->deps.settings.replication.consistency_voters > 0;
     if (wanted == node().voters().active()) return {};
     const bool was_candidate = asks_again_ || node().voters().election().is_candidate();

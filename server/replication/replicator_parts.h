@@ -160,6 +160,7 @@ struct Replicator::Parts final : repl::Node::Host {
     std::function<std::string()> get_cluster_node_id;
     std::function<void(Bytes, Bytes)> shutdown_failover_handler;
     bool needs_stream = false;
+    bool has_begun = false;
     std::int64_t snapshot_retry_us = 0;  // after a snapshot for replicas failed to start
     repl::Node node;
 };

@@ -18,7 +18,7 @@ void hide_from(std::vector<Bytes>& words, std::size_t first) {
 void hide_settings(std::vector<Bytes>& words) {
     for (std::size_t i = 2; i + 1 < words.size(); i += 2) {
         const Parameter* parameter = find_parameter(words[i]);
-        if (parameter != nullptr && parameter->is(ParameterFlag::sensitive)) words[i + 1] = kRedacted;
+        if (parameter != nullptr && parameter->is_secret()) words[i + 1] = kRedacted;
     }
 }
 

@@ -2,7 +2,7 @@
 //
 // How the stores follow the setting `backing-store`, at startup and after CONFIG SET.
 //
-//     CONFIG SET ─> check_settings(), check_removals() ─> the other settings' hooks ─> apply_settings()
+//     CONFIG SET ─> check_settings() ─> check_removals() and the other hooks ─> apply_settings()
 //
 // Invariant: a store is removed only when it has no pending key, and no request waits for it.
 #include <fmt/core.h>

@@ -9,6 +9,7 @@
 #include "conf/settings/memory.h"
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
+#include "conf/settings/tls.h"
 #include "tests/support/fake_machine.h"
 
 namespace keel {
@@ -106,49 +107,66 @@ TEST_CASE_METHOD(ConfigFixture, "config: dir is entered, and shown as an absolut
           "ERR CONFIG SET failed (possibly related to argument 'dir') - dir can't be empty");
 }
 
-TEST_CASE_METHOD(ConfigFixture,
-                 "config: hooks run once for a set, after all fields changed, and only if something changed") {
-    int calls = 0;
-    config.on_change({"port", "bind"}, [&]() -> Status {
-        ++calls;
-        CHECK(config.settings().network.port == 7000);
-        CHECK(config.settings().network.bind == std::vector<std::string>{"127.0.0.1"});
-        return {};
-    });
-    CHECK(set({{"port", "7000"}, {"bind", "127.0.0.1"}}) == "OK");
-    CHECK(calls == 1);
+// Records its calls. It rejects hz 13, and cannot listen on port 1.
+struct HandledConfig : ConfigFixture, Config::Handler {
+    HandledConfig() { config.set_handler(this); }
+
+    [[nodiscard]] Status validate(const SettingsView& settings) const override {
+        return settings.process.hz == 13 ? Status{Error{"hz is unlucky"}} : Status{};
+    }
+    Status run_hook(Hook hook) override {
+        const SettingsView& settings = config.settings();
+        if (hook == Hook::oom_score) calls.push_back("oom " + value("oom-score-adj"));
+        if (hook == Hook::tls) calls.push_back("tls " + settings.tls.cert_file);
+        if (hook == Hook::ports) calls.push_back("ports " + value("port") + " " + value("tls-port"));
+        return hook == Hook::ports && settings.network.port == 1 ? Status{Error{"taken"}} : Status{};
+    }
+    void apply(std::span<const Hook> hooks) override { calls.push_back("apply " + std::to_string(hooks.size())); }
+    [[nodiscard]] Status check_restart() const override { return {}; }
+
+    Words take_calls() { return std::exchange(calls, {}); }
+
+    Words calls;
+};
+
+TEST_CASE_METHOD(HandledConfig,
+                 "config: a hook runs once and in its order if a setting of it changes, and apply() always") {
+    CHECK(set({{"port", "7000"}, {"tls-port", "7001"}}) == "OK");
+    CHECK(take_calls() == Words{"tls ", "ports 7000 7001", "apply 2"});
     CHECK(set({{"port", "7000"}, {"hz", "20"}}) == "OK");
-    CHECK(calls == 1);
+    CHECK(take_calls() == Words{"apply 0"});
 }
 
-TEST_CASE_METHOD(ConfigFixture, "config: a certificate named again is read again") {
-    int calls = 0;
-    config.on_change({"tls-cert-file"}, [&]() -> Status { return ++calls, Status{}; });
+TEST_CASE_METHOD(HandledConfig, "config: a certificate named again is read again") {
     CHECK(set({{"tls-cert-file", "a.pem"}}) == "OK");
     CHECK(set({{"tls-cert-file", "a.pem"}}) == "OK");
-    CHECK(calls == 2);
+    CHECK(calls == Words{"tls a.pem", "apply 1", "tls a.pem", "apply 1"});
 }
 
-TEST_CASE_METHOD(ConfigFixture, "config: a hook that refuses undoes everything, in the hooks before it too") {
-    std::vector<std::string> seen;
-    config.on_change({"oom-score-adj"}, [&]() -> Status {
-        seen.push_back("oom " + value("oom-score-adj"));
-        return {};
-    });
-    config.on_change({"port"}, [&]() -> Status {
-        seen.push_back("port " + value("port"));
-        if (config.settings().network.port == 1)
-            return Error{std::string{"Unable to listen on this port. Check server logs."}};
-        return {};
-    });
-    CHECK(
-        set({{"oom-score-adj", "absolute"}, {"dir", "data"}, {"port", "1"}, {"hz", "3"}}, {.may_set_guarded = true}) ==
-        "ERR CONFIG SET failed (possibly related to argument 'port') - Unable to listen on this port. Check server "
-        "logs.");
-    CHECK(seen == std::vector<std::string>{"oom absolute", "port 1", "port 6379", "oom no"});
+TEST_CASE_METHOD(HandledConfig, "config: invalid settings reach no hook, and the error names their cause") {
+    CHECK(set({{"port", "7000"}, {"HZ", "13"}}) ==
+          "ERR CONFIG SET failed (possibly related to argument 'HZ') - hz is unlucky");
+    CHECK(calls.empty());
+    CHECK(value("port") == "6379");
+}
+
+TEST_CASE_METHOD(HandledConfig, "config: a hook that refuses undoes everything, in the hooks before it too") {
+    CHECK(set({{"oom-score-adj", "absolute"}, {"dir", "data"}, {"port", "1"}, {"hz", "3"}},
+              {.may_set_guarded = true}) == "ERR CONFIG SET failed (possibly related to argument 'port') - taken");
+    CHECK(calls == Words{"oom absolute", "ports 1 0", "ports 6379 0", "oom no"});
     CHECK(machine.here == "/srv");
     CHECK(value("dir") == "/srv");
     CHECK(value("hz") == "10");
+}
+
+TEST_CASE("config: a definition that omits its secrecy, agreement or application does not compile") {
+    STATIC_REQUIRE(std::is_constructible_v<Traits, Secrecy, Agreement, Application>);
+    STATIC_REQUIRE_FALSE(std::is_default_constructible_v<Traits>);
+    STATIC_REQUIRE_FALSE(std::is_constructible_v<Traits, ParameterFlag>);
+    STATIC_REQUIRE_FALSE(std::is_constructible_v<Traits, Agreement, Application>);
+    STATIC_REQUIRE_FALSE(std::is_constructible_v<Traits, Secrecy, Application>);
+    STATIC_REQUIRE_FALSE(std::is_constructible_v<Traits, Secrecy, Agreement>);
+    STATIC_REQUIRE_FALSE(std::is_constructible_v<Traits, Secrecy, Agreement, ParameterFlag>);
 }
 
 TEST_CASE_METHOD(ConfigFixture, "config: parts keep a reference to their struct") {
@@ -163,7 +181,7 @@ TEST_CASE_METHOD(ConfigFixture, "config: every parameter can be set to what it s
     const Config::Caller trusted{.may_set_guarded = true};
     for (const auto& [name, shown] : get({"*"})) {
         INFO(name << " = " << shown);
-        if (find_parameter(name)->is(ParameterFlag::immutable)) continue;
+        if (!find_parameter(name)->is_mutable()) continue;
         CHECK(set({{name, shown}}, trusted) == "OK");
         CHECK(value(name) == shown);
     }

@@ -57,8 +57,8 @@ TEST_CASE("keel.conf: names every parameter that means something, by its own nam
     }
     for (const Parameter& parameter : parameters()) {
         INFO(parameter.name() << ": conf/keel.conf has lines for what means something here, and only for that");
-        const bool expected = !parameter.is(ParameterFlag::ignored) &&
-                              (!parameter.is(ParameterFlag::hidden) || parameter.is(ParameterFlag::sensitive));
+        const bool expected =
+            !parameter.is_ignored() && (!parameter.is(ParameterFlag::hidden) || parameter.is_secret());
         CHECK(named.contains(std::string{parameter.name()}) == expected);
     }
 }

@@ -48,11 +48,9 @@ def aliases():
 
 def definitions():
     text = _definition_text()
-    for constant, flags in re.findall(r"constexpr ParameterFlags (\w+)(\{.*?\})", text):
-        text = text.replace(constant, flags)
     found = [Setting(name, area, field, False, name == "replicaof") for name, (area, field) in SPECIAL.items()]
     for name, area, field, rest in re.findall(r'"([\w-]+)",\s*\w+<&(\w+)::(\w+)>(.*?)\)\);', text, re.S):
-        found.append(Setting(name, area, field, "Flag::ignored" in rest, "Flag::immutable" in rest))
+        found.append(Setting(name, area, field, "kIgnored" in rest, "AtStartup" in rest))
     return sorted(found)
 
 
@@ -111,7 +109,3 @@ class Usage:
         """Without the reads that only INFO shows, or that fill a member which is never read."""
         return [read for read in self.reads(setting) if not read.path.startswith("server/info/")
                 and (not read.copied_to or self._is_member_read(read.copied_to))]
-
-    def settings_with_hooks(self):
-        lists = re.findall(r"on_change\(\s*(?:server, )?\{(.*?)\}", "".join(self.sources.values()), re.S)
-        return set(re.findall(r'"([\w-]+)"', "".join(lists)))

@@ -14,11 +14,6 @@ SETTINGS = setting_usage.definitions()
 IGNORED = {setting.name for setting in SETTINGS if setting.ignored}
 # Their purpose is to change what INFO shows.
 EFFECTIVE_THROUGH_INFO = {"replica-announced"}
-# What these files read takes effect at startup, and later only through a hook.
-STARTUP_FILES = {"server/server_main.cpp", "server/setting_hooks.cpp", "server/process/process.cpp",
-                 "server/process/start_checks.cpp", "server/process/machine_check.cpp", "server/net/tls_context.cpp"}
-# They look like copies made at startup, but the code runs each time the value is needed.
-READ_AT_EACH_USE = {"rdb-key-save-delay", "rdbcompression", "tls-auto-reload-interval"}
 
 
 @pytest.fixture(scope="module")
@@ -54,15 +49,8 @@ def test_the_analysis_counts_only_effective_reads(path, code, is_effective):
 
 def test_every_setting_is_read_unless_it_is_marked_as_ignored(usage):
     unread = {setting.name for setting in SETTINGS if not usage.effective_reads(setting)}
-    assert unread - IGNORED == EFFECTIVE_THROUGH_INFO, "implement the setting, or give it ParameterFlag::ignored"
+    assert unread - IGNORED == EFFECTIVE_THROUGH_INFO, "implement the setting, or define it as kIgnored"
     assert IGNORED - unread == set(), "marked as ignored, but read"
-
-
-def test_a_mutable_setting_that_is_only_copied_has_a_config_set_hook(usage):
-    reads = {setting.name: usage.effective_reads(setting) for setting in SETTINGS if not setting.immutable}
-    copied = {name for name, found in reads.items()
-              if found and all(read.copied_to or read.path in STARTUP_FILES for read in found)}
-    assert copied - usage.settings_with_hooks() - READ_AT_EACH_USE == set(), "see server/setting_hooks.cpp"
 
 
 def test_the_manual_and_keel_conf_list_exactly_the_ignored_settings():

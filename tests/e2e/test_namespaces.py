@@ -44,7 +44,6 @@ def fill_orders(c):
     (["a a: db 16"], "`databases` is 16"),
     (["a a: consistency quorum policy allkeys-lru"], "consistency needs policy noeviction"),
     (["a a: feed f policy volatile-ttl"], "feed needs policy noeviction"),
-    (["a a: consistency quorum"], "needs `consistency-voters`"),
     (["a a: feed-group g"], "need a feed"),
     (["a a: feed {f}"], "braces"),
     (["a a:", "b b: feed a:f"], "belongs to the namespace 'a'"),

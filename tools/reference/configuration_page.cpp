@@ -66,7 +66,7 @@ std::string default_cell(const Parameter& parameter) {
 }
 
 Bytes config_set_cell(const Parameter& parameter) {
-    if (parameter.is(ParameterFlag::immutable)) return "no";
+    if (!parameter.is_mutable()) return "no";
     return parameter.is(ParameterFlag::guarded) ? "protected" : "yes";
 }
 
@@ -77,7 +77,7 @@ std::string settings_table(const SettingsSection& section) {
         "\n## {}\n\n| setting | default | values | CONFIG SET | description |\n| --- | --- | --- | --- | --- |\n",
         section.heading);
     for (const Parameter& parameter : definitions) {
-        if (parameter.is(ParameterFlag::ignored)) continue;
+        if (parameter.is_ignored()) continue;
         out += fmt::format("| {} | {} | {} | {} | {}{} |\n", names_cell(parameter), default_cell(parameter),
                            parameter.accepted_values(), config_set_cell(parameter), plain_cell(parameter.help()),
                            parameter.is(ParameterFlag::hidden) ? " Hidden." : "");
@@ -89,7 +89,7 @@ std::string settings_table(const SettingsSection& section) {
 std::string ignored_settings_table() {
     std::vector<std::pair<Bytes, std::string>> names_by_reason;
     for (const Parameter& parameter : parameters()) {
-        if (!parameter.is(ParameterFlag::ignored)) continue;
+        if (!parameter.is_ignored()) continue;
         const auto found = std::find_if(names_by_reason.begin(), names_by_reason.end(),
                                         [&](const auto& line) { return line.first == parameter.help(); });
         if (found == names_by_reason.end())

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/setting_checks.h"
+
+#include <fmt/core.h>
+
+#include "conf/compared_values.h"
+#include "conf/settings/aof.h"
+#include "conf/settings/cluster.h"
+#include "conf/settings/namespaces.h"
+#include "conf/settings/network.h"
+#include "conf/settings/process.h"
+#include "conf/settings/replication.h"
+#include "conf/settings/snapshot.h"
+#include "conf/settings/tls.h"
+#include "datatypes/array/compatibility.h"
+#include "datatypes/core/newest_part.h"
+#include "persistence/aof/folder.h"
+#include "protocol/base/user_data.h"
+#include "protocol/base/words.h"
+#include "replication/node.h"
+#include "server/cluster/cluster_settings.h"
+#include "server/namespaces/namespace_settings.h"
+#include "server/process/start_checks.h"
+#include "server/server.h"
+#include "server/storage/data_files.h"
+#include "server/stores/backing_stores.h"
+#include "server/tier/tier.h"
+
+namespace keel {
+
+namespace {
+
+// The files that are open stay where they are when `dir` or `dbfilename` changes.
+Status check_file_places(const Server& server) {
+    const SettingsView& settings = server.settings;
+    const std::string& directory = settings.process.directory;
+    if (join_path(directory, settings.snapshot.file) == server.facts.snapshot_path_at_start) return {};
+    std::vector<std::string> needed;
+    if (server.append_log.has_all())
+        needed.push_back(
+            aof::Folder{data_files(), directory, settings.aof.directory, settings.aof.file}.manifest_path());
+    if (server.replicator.node().voters().has_list())
+        needed.push_back(join_path(directory, settings.snapshot.file + ".voter"));
+    if (server.cluster) needed.push_back(settings.cluster.config_file);
+    for (const std::string& path : needed) {
+        if (server.config.machine().exists(path)) continue;
+        return Error{
+            fmt::format("a restart would not find {}, because the open file has not moved with `dir` or `dbfilename`. "
+                        "Set them back, "
+                        "or stop the server, move its files and edit the configuration file",
+                        path)};
+    }
+    return {};
+}
+
+void add_consistency_warnings(const Server& server, std::vector<std::string>& warnings) {
+    const Replication& settings = server.settings.replication;
+    for (const auto& [user, level] : settings.user_levels) {
+        if (server.users.find(user) != nullptr) continue;
+        warnings.push_back(fmt::format("`consistency-user` names the user {}, which does not exist. Check the spelling",
+                                       quoted(user_data(user))));
+    }
+    const bool needs_voters = settings.lease_reads || settings.election_timeout_ms != 0 || !settings.group_name.empty();
+    if (needs_voters && settings.consistency_voters == 0) {
+        warnings.emplace_back(
+            "`consistency-lease-reads`, `consistency-election-timeout` and `consistency-group-name` have no effect "
+            "without `consistency-voters`");
+    }
+    for (const NamespaceSettings& space : server.settings.namespaces.all) {
+        if (const Status provided = check_namespace_level(server.settings, space); !provided)
+            warnings.push_back(
+                fmt::format("{}. As a primary, this server may refuse its requests", provided.error().text()));
+    }
+}
+
+}  // namespace
+
+Status validate(const SettingsView& settings) {
+    KEEL_TRY(refuse_unsafe(settings));
+    KEEL_TRY(check_cluster_settings(settings));
+    KEEL_TRY(compared::check_allowed_names(settings));
+    KEEL_TRY(Tier::check_settings(settings));
+    KEEL_TRY(BackingStores::check_settings(settings));
+    return check_namespace_settings(settings);
+}
+
+Status check_addresses(const SettingsView& settings) {
+    const bool has_tcp = !settings.network.bind.empty() && (settings.network.port != 0 || settings.tls.port != 0);
+    if (has_tcp || !settings.network.unix_socket.empty()) return {};
+    return Error{"Configured to not listen anywhere, exiting."};
+}
+
+Status check_restart(const Server& server) {
+    if (!check_addresses(server.settings))
+        return Error{"a restart would fail without an address to listen on. Set `port` and `bind` first"};
+    return check_file_places(server);
+}
+
+std::vector<std::string> setting_warnings(const Server& server) {
+    std::vector<std::string> warnings;
+    add_consistency_warnings(server, warnings);
+    if (ArrayPart::any() && !array::is_supported_by(server.settings.snapshot.compatible_with)) {
+        warnings.emplace_back(
+            "The data set has arrays, so snapshots will fail with this value of 'rdb-compatible-with'. Delete the "
+            "arrays, or set it to 'oldest' or 'redis-8.8'");
+    }
+    return warnings;
+}
+
+}  // namespace keel
