@@ -11,6 +11,7 @@
 #include "datatypes/json/type.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "datatypes/search/indexed_keys.h"
+#include "datatypes/timeseries/type.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_stream.h"
@@ -189,6 +190,18 @@ Status reply_payload(Context& cx, const Entry& entry) {
     return {};
 }
 
+// RESTORE key ttl payload ...
+Release release_for_restore(std::span<const Bytes> arguments) {
+    const Bytes payload = arguments[3];
+    if (payload.starts_with(static_cast<char>(RdbTag::array))) return Release::v0_2;
+    if (!payload.starts_with(static_cast<char>(RdbTag::module))) return Release::v0_1;
+    rdb::Reader reader{payload.substr(1)};
+    const ModuleLoader value{reader, reader.length().value_or(0)};
+    const bool has_zone_rules = value.name() == timeseries::kOwnTypeName && value.version() > 1;
+    const bool is_new_type = value.name() == "vectorset" || value.name() == "trietype0";
+    return has_zone_rules || is_new_type ? Release::v0_2 : Release::v0_1;
+}
+
 }  // namespace
 
 // DUMP key
@@ -269,6 +282,7 @@ std::span<const CommandSpec> DumpCommands::rows() {
          .flags = Flag::write | Flag::denyoom,
          .categories = Category::keyspace | Category::dangerous,
          .keys = one_key(Use::ow | Use::update),
+         .find_release = release_for_restore,
          .group = Group::generic,
          .since = "2.6.0",
          .complexity = "O(N) where N is the size of the value; O(N*log(N)) for sorted sets that come in no order",
@@ -281,6 +295,7 @@ std::span<const CommandSpec> DumpCommands::rows() {
          .flags = Flag::write | Flag::denyoom | Flag::asking,
          .categories = Category::keyspace | Category::dangerous,
          .keys = one_key(Use::ow | Use::update),
+         .find_release = release_for_restore,
          .group = Group::server,
          .since = "3.0.0",
          .complexity = "O(N) where N is the size of the value; O(N*log(N)) for sorted sets that come in no order",

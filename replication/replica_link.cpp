@@ -11,6 +11,7 @@
 #include "conf/settings/network.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
+#include "datatypes/command/release.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
@@ -332,9 +333,9 @@ void ReplicaLink::introduce() {
     if (settings.dual_channel) configure({"REPLCONF", "capa", "dual-channel"});
     if (settings.rdb_channel) configure({"REPLCONF", "capa", "rdb-channel-repl"});
     for (const std::string& ability : owner_.abilities()) configure({"REPLCONF", "capa", ability});
-    // A host with a profile is a whole server, which also has search.
+    // A host with a profile is a whole server, which can apply all commands of its release.
     if (const std::string text = host_.profile_for_handshake(); !text.empty())
-        configure({"REPLCONF", "capa", "keel-search", "capa", "settings:" + text});
+        configure({"REPLCONF", "capa", kSearchCapability, "capa", release_capability(), "capa", "settings:" + text});
     if (const std::string id = host_.cluster_node_id(); !id.empty()) configure({"REPLCONF", "set-cluster-node-id", id});
     configure(
         {"REPLCONF", "capa", "keel-rdb14", "capa", "keel-voters", "capa", "keel-levels", "version", identity_.version});

@@ -39,6 +39,7 @@
 
 #include "conf/settings/snapshot.h"
 #include "conf/settings_view.h"
+#include "datatypes/command/release.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/random.h"
 #include "protocol/base/result.h"
@@ -102,6 +103,7 @@ struct Replica {
     bool knows_levels = false;         // capa keel-levels: fsyncs on request
     bool supports_verify = false;      // capa keel-verify1
     bool supports_search = false;      // capa keel-search
+    Release release = Release::v0_1;   // capa keel-release:N, or keel-search
     SnapshotFilter filter = SnapshotFilter::none;
     std::optional<Bytes> greeted_author;  // the author_word() of the first greeting that it was sent
 

@@ -21,6 +21,7 @@ extern const std::span<const CommandSpec> kInfoCommands;
 
 constexpr CommandSpec array_command(CommandSpec spec) {
     spec.categories = Category::array;
+    if (has(spec.flags, Flag::write)) spec.needs_release = Release::v0_2;
     spec.group = Group::array;
     spec.since = "8.8.0";
     return spec;

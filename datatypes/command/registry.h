@@ -85,6 +85,10 @@ class Command {
     [[nodiscard]] std::int64_t target_database(std::span<const Bytes> words, int selected) const {
         return spec_->find_database != nullptr ? spec_->find_database(words, selected) : selected;
     }
+    // The oldest release that can apply the request from a replication stream. Requires a valid arity.
+    [[nodiscard]] Release needed_release(std::span<const Bytes> words) const {
+        return spec_->find_release != nullptr ? spec_->find_release(words) : spec_->needs_release;
+    }
 
     CommandStats stats;
 

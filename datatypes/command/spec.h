@@ -24,6 +24,7 @@
 #include <memory>
 #include <span>
 
+#include "datatypes/command/release.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
 
@@ -288,6 +289,9 @@ using KeyFinder = Status (*)(std::span<const Bytes> words, KeyList& out);
 // Finds the database that a command's last key is written to (MOVE, COPY). -1: the argument is invalid.
 using DatabaseFinder = std::int64_t (*)(std::span<const Bytes> words, int selected);
 
+// Finds the release that replicas need for one request, if that depends on its arguments (RESTORE).
+using ReleaseFinder = Release (*)(std::span<const Bytes> words);
+
 // Plans the long part of a request, or returns null if it has none: see precomputation.h.
 class Precomputation;
 class PrecomputationInputs;
@@ -309,6 +313,9 @@ struct CommandSpec {
     DatabaseFinder find_database = nullptr;
     Planner precompute = nullptr;
     Handler::Plain fan_out = nullptr;  // coordinates it under CLUSTER FANOUT (fanout.h); null: its tips suffice
+    // What a replica needs to apply this write. A primary refuses it while a voter runs an older release.
+    Release needs_release = Release::v0_1;
+    ReleaseFinder find_release = nullptr;  // replaces needs_release
     Group group = Group::generic;
     Bytes since = "1.0.0";
     Bytes complexity = {};

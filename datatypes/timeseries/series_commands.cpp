@@ -113,6 +113,18 @@ void replicate_zone_rules(Context& cx, Bytes source, const Rule& rule) {
                              kZoneRulesOption, buckets.zone_rules()});
 }
 
+// TS.CREATERULE source destination AGGREGATION aggregator duration [alignment] [TIMEZONE zone [ZONERULES text]]
+// Version 0.1.0 does not know the ZONERULES that are propagated with a time zone.
+Release release_for_rule(std::span<const Bytes> arguments) {
+    constexpr std::size_t kFirstOption = 6;
+    for (std::size_t i = kFirstOption; i + 1 < arguments.size(); ++i) {
+        if (!equal_nocase(arguments[i], "TIMEZONE")) continue;
+        const Bytes zone = arguments[i + 1];
+        return (!zone.empty() && zone != "UTC") || i + 2 < arguments.size() ? Release::v0_2 : Release::v0_1;
+    }
+    return Release::v0_1;
+}
+
 // TS.CREATERULE sourceKey destKey AGGREGATION ...
 Status ts_createrule(Context& cx) {
     const Key source_key = cx.next_key();
@@ -183,6 +195,7 @@ constexpr CommandSpec kSeriesRows[] = {
      .flags = Flag::write | Flag::fast,
      .categories = Category::timeseries,
      .keys = one_key(Use::change) + one_key(Use::rw | Use::update, 2),
+     .find_release = release_for_rule,
      .group = Group::timeseries,
      .since = "8.0.0",
      .complexity = "O(M) where M is the number of compaction rules of both series",

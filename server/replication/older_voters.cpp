@@ -3,13 +3,6 @@
 
 #include <fmt/core.h>
 
-#include <span>
-
-#include "datatypes/core/rdb_tags.h"
-#include "datatypes/extension/module_format.h"
-#include "datatypes/timeseries/type.h"
-#include "persistence/rdb/reader.h"
-#include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/core/footprint.h"
 #include "server/replication/replicator.h"
@@ -18,43 +11,25 @@ namespace keel {
 
 namespace {
 
-bool is_newer_payload(Bytes payload) {
-    if (payload.starts_with(static_cast<char>(RdbTag::array))) return true;
-    if (!payload.starts_with(static_cast<char>(RdbTag::module))) return false;
-    rdb::Reader reader{payload.substr(1)};
-    const ModuleLoader value{reader, reader.length().value_or(0)};
-    if (value.name() == timeseries::kOwnTypeName) return value.version() > 1;  // it has the rules of a time zone
-    return value.name() == "vectorset" || value.name() == "trietype0";
-}
-
-// TS.CREATERULE source destination AGGREGATION aggregator duration [alignment] [TIMEZONE zone [ZONERULES text]]
-bool propagates_zone_rules(std::span<const Bytes> words) {
-    constexpr std::size_t kFirstOption = 6;
-    for (std::size_t i = kFirstOption; i + 1 < words.size(); ++i) {
-        if (!equal_nocase(words[i], "TIMEZONE")) continue;
-        const Bytes zone = words[i + 1];
-        return (!zone.empty() && zone != "UTC") || i + 2 < words.size();
-    }
-    return false;
-}
-
-bool needs_upgraded_voters(const Call& call) {
-    const Command& command = *call.command;
-    const Group group = command.spec().group;
-    if (group == Group::array || group == Group::vector_set || group == Group::search) return command.is(Flag::write);
-    const Bytes name = command.name();
-    if (name == "restore" || name == "restore-asking") return is_newer_payload(call.words[3]);
-    if (name == "ts.createrule") return propagates_zone_rules(call.words);
-    return name == "site|create" || name == "site|join";
-}
+constexpr Bytes kAnnouncementPrefix = "+SYNCED ";
 
 }  // namespace
 
-void OlderVoters::note_release(const std::string& voter, bool is_older) {
-    if (is_older)
-        epochs_[voter] = node_.voters().record().epoch;
+std::string vote_announcement() {
+    return fmt::format("{0}{1}\r\n{0}{2}\r\n", kAnnouncementPrefix, kSearchCapability, release_capability());
+}
+
+std::optional<Release> parse_vote_announcement(Bytes line) {
+    if (!line.starts_with(kAnnouncementPrefix)) return std::nullopt;
+    const Release release = parse_release(line.substr(kAnnouncementPrefix.size()));
+    return release == Release::v0_1 ? std::nullopt : std::optional{release};
+}
+
+void OlderVoters::note_release(const std::string& voter, Release release) {
+    if (release < kOwnRelease)
+        seen_[voter] = {voter, release, node_.voters().record().epoch};
     else
-        epochs_.erase(voter);
+        seen_.erase(voter);
 }
 
 void OlderVoters::read_handshakes() {
@@ -63,28 +38,30 @@ void OlderVoters::read_handshakes() {
     // A voter's newest connection comes last. Before PSYNC, the capability may still arrive.
     for (const repl::Replica* const replica : node_.replicas().all()) {
         if (replica->state != repl::Replica::State::greeting && group.record().voters.find(replica->voter) != nullptr)
-            note_release(replica->voter, !replica->supports_search);
+            note_release(replica->voter, replica->release);
     }
-    std::erase_if(epochs_, [&group](const auto& entry) { return entry.second < group.acks().epoch(); });
+    std::erase_if(seen_, [&group](const auto& entry) { return entry.second.epoch < group.acks().epoch(); });
 }
 
-const repl::Voter* OlderVoters::find() const {
+const OlderVoter* OlderVoters::find(Release needed) const {
     if (node_.follows()) return nullptr;
-    for (const auto& [id, epoch] : epochs_) {
-        const repl::Voter* const voter = node_.voters().record().voters.find(id);
-        if (voter != nullptr && epoch >= node_.voters().acks().epoch()) return voter;
+    for (const auto& [id, older] : seen_) {
+        const bool is_member = node_.voters().record().voters.find(id) != nullptr;
+        if (is_member && older.release < needed && older.epoch >= node_.voters().acks().epoch()) return &older;
     }
     return nullptr;
 }
 
 Status check_older_voters(const Replicator& replicator, Footprint& footprint) {
-    const repl::Voter* const voter = replicator.older_voter();
-    if (voter == nullptr) return {};
+    if (replicator.older_voter() == nullptr) return {};
     for (const Footprint::Step& step : footprint.steps()) {
-        if (!needs_upgraded_voters(*step.call)) continue;
+        const Command& command = *step.call->command;
+        const OlderVoter* const older = replicator.older_voter(command.needed_release(step.call->words));
+        if (older == nullptr) continue;
+        const repl::Address& address = replicator.node().voters().record().voters.find(older->id)->address;
         return Error{
-            fmt::format("ERR Upgrade all voters first: {}:{} runs keel 0.1.0, which cannot apply this '{}' command",
-                        voter->address.host, voter->address.port, step.call->command->name())};
+            fmt::format("ERR Upgrade all voters first: {}:{} runs keel {}, which cannot apply this '{}' command",
+                        address.host, address.port, version_of(older->release), command.name())};
     }
     return {};
 }

@@ -229,7 +229,7 @@ void Replicator::look_at_settings() {
                  parts_->node.voters().lacks_majority() || !parts_->voters.older().empty();
 }
 
-const repl::Voter* Replicator::older_voter() const { return parts_->voters.older().find(); }
+const OlderVoter* Replicator::older_voter(Release needed) const { return parts_->voters.older().find(needed); }
 
 namespace {
 

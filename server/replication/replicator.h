@@ -22,6 +22,7 @@
 #include <string>
 
 #include "conf/settings/consistency_level.h"
+#include "datatypes/command/release.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
 #include "replication/position.h"
@@ -32,6 +33,7 @@
 namespace keel {
 
 class Effects;
+struct OlderVoter;
 class PrimaryConnection;
 struct ReplicationDependencies;
 class Session;
@@ -39,7 +41,6 @@ class StreamApplier;
 namespace repl {
 struct Ack;
 class Node;
-struct Voter;
 }  // namespace repl
 
 class Replicator final : public ReplicationHooks {
@@ -105,7 +106,7 @@ class Replicator final : public ReplicationHooks {
     // The REDIRECT error that names the primary, for a client with CLIENT CAPA redirect on a standalone replica.
     [[nodiscard]] std::optional<Error> redirect_for(const Session& session) const;
     // OlderVoters::find()
-    [[nodiscard]] const repl::Voter* older_voter() const;
+    [[nodiscard]] const OlderVoter* older_voter(Release needed = kOwnRelease) const;
     // Whether any of the refusals above can apply: false for most servers.
     [[nodiscard]] bool restricts() const { return restricts_; }
 

@@ -88,8 +88,7 @@ void VoterIo::on_vote_message(Session& session, Bytes question) {
     node_.voters().on_request(request, from, [this, id = session.id](const repl::VoterReply& reply) {
         Session* const asker = deps_.clients.find(id);
         if (asker == nullptr || asker->closing) return;
-        if (std::holds_alternative<repl::VoteGranted>(reply.back()))
-            asker->output.append(std::string{kVoteCapability} + "\r\n");
+        if (std::holds_alternative<repl::VoteGranted>(reply.back())) asker->output.append(vote_announcement());
         asker->output.append(repl::wire::format_reply(reply) + "\r\n");
         deps_.clients.wrote_to(*asker);
     });

@@ -60,11 +60,11 @@ void VoterLinks::read_answers(repl::VoterGroup& group, OlderVoters& older) {
                 if (line.starts_with('-'))
                     log_warning("Voter {}:{} refuses `masterauth`: {}", connection.address.host,
                                 connection.address.port, line);
-            } else if (line == kVoteCapability) {
-                connection.has_capability = true;
+            } else if (const std::optional<Release> release = parse_vote_announcement(line)) {
+                connection.release = std::max(connection.release, *release);
             } else {
                 const LineRole role = repl::wire::role_of(line);
-                if (role == LineRole::vote) older.note_release(id, !connection.has_capability);
+                if (role == LineRole::vote) older.note_release(id, connection.release);
                 if (role != LineRole::continued) connection.unanswered = std::max(connection.unanswered - 1, 0);
                 if (role == LineRole::access_denied) {
                     log_warning("Voter {}:{} refuses to answer: {} (`masterauth`, `masteruser`)",

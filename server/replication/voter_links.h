@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include "datatypes/command/release.h"
 #include "replication/voter_messages.h"
 
 namespace keel {
@@ -45,7 +46,7 @@ class VoterLinks {
         int skipped = 0;  // replies that are no answers, and have still to come
         int unanswered = 0;
         std::int64_t asked_us = 0;
-        bool has_capability = false;  // it has sent kVoteCapability
+        Release release = Release::v0_1;  // announced before a vote
     };
 
     Dialer& dialer_;

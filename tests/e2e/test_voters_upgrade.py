@@ -19,10 +19,14 @@ NEW_WRITES = [*NEW_VALUES, "FT.CREATE index SCHEMA t TEXT", "FT.DICTADD dictiona
 
 
 class OlderHandshake(Proxy):
-    is_upgraded = False
+    """Replaces the words that announce a release. Their lengths stay, as they are bulk strings."""
+    RELEASES = {"0.1.0": (b"keel-absent", b"keel-unknown:"), "0.2.0": (b"keel-search", b"keel-unknown:"),
+                "only the number": (b"keel-absent", b"keel-release:"), "current": (b"keel-search", b"keel-release:")}
+    release = "0.1.0"
 
     def rewrite(self, data):
-        return data if self.is_upgraded else data.replace(b"keel-search", b"keel-absent")
+        search, number = self.RELEASES[self.release]
+        return data.replace(b"keel-search", search).replace(b"keel-release:", number)
 
 
 def is_refused(reply):
@@ -54,7 +58,11 @@ def test_new_writes_need_all_voters_upgraded(start):
             assert [code(reply) for reply in c.pipeline([["MULTI"], write, ["EXEC"]])] == ["OK", "ERR", "EXECABORT"]
         assert is_refused(early("EXEC"))
         assert is_refused(c("SITE", "CREATE", "shared:")) and is_refused(c("SITE", "JOIN", "other"))
-        assert f":{older.port} " in str(c(*writes[0]))
+        assert f":{older.port} runs keel 0.1.0," in str(c(*writes[0]))
+        new_types = [one for one in c("COMMAND") if one[0].startswith((b"ar", b"ft.", b"v")) and "write" in one[2]]
+        assert len(new_types) > 20
+        for name, arity, *_ in new_types:
+            assert is_refused(c(name, *["1"] * (abs(arity) - 1))), name
         assert sorted(c("KEYS", "*")) == [b"daily", b"key", b"raw"]
 
         run_all(c, ["ARGET array 1", "VCARD vectors", "FT._LIST", "JSON.SET json $ 1", RULE + " TIMEZONE UTC"])
@@ -68,10 +76,19 @@ def test_new_writes_need_all_voters_upgraded(start):
         wait_for(lambda: replication(first)["connected_slaves"] == "1")
         assert is_refused(c(*writes[0]))
 
-        proxy.is_upgraded = True
+        proxy.release = "current"
         proxy.reconnect()
         wait_for(lambda: c("ARSET", "probe", 1, "a") == 1, 30)
         linked(older)
+        run_all(c, SERIES + NEW_WRITES)
+
+
+@pytest.mark.parametrize("release", ["0.2.0", "only the number"])
+def test_either_announcement_in_the_handshake_suffices(start, release):
+    first = primary(start, VOTERS)
+    with contextlib.closing(OlderHandshake(first.port)) as proxy, first.client() as c:
+        proxy.release = release
+        wait_until_ready([first, replica_of(start, proxy, VOTERS), replica_of(start, first, VOTERS)])
         run_all(c, SERIES + NEW_WRITES)
 
 
@@ -93,12 +110,12 @@ def elect_without_replicas(server):
     return server.client()
 
 
-@pytest.mark.parametrize("is_upgraded", [False, True])
-def test_a_new_primary_learns_the_release_from_a_vote(start, is_upgraded):
+@pytest.mark.parametrize("release", ["0.1.0", "0.2.0", "only the number"])
+def test_a_new_primary_learns_the_release_from_a_vote(start, release):
     first = primary(start, VOTERS)
     second, third = replica_of(start, first, VOTERS), start({**VOTERS, "consistency-voters": 0})
     with contextlib.closing(OlderHandshake(third.port)) as proxy:
-        proxy.is_upgraded = is_upgraded
+        proxy.release = release
         assert call(third, "CONFIG", "SET", "replica-announce-port", proxy.port, "consistency-voters", 3) == "OK"
         assert call(third, "REPLICAOF", "127.0.0.1", first.port) == "OK"
         wait_until_ready([first, second, third])
@@ -109,4 +126,4 @@ def test_a_new_primary_learns_the_release_from_a_vote(start, is_upgraded):
         with elect_without_replicas(second) as c:
             assert c("SET", "key", 1) == "OK"
             reply = c("ARSET", "array", 1, "a")
-        assert reply == 1 if is_upgraded else is_refused(reply)
+        assert is_refused(reply) if release == "0.1.0" else reply == 1

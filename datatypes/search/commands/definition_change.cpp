@@ -198,6 +198,7 @@ constexpr CommandSpec kRecordSpecs[] = {
      .arity = exactly(2),
      .flags = Flag::write | Flag::admin | Flag::noscript | Flag::all_dbs,
      .categories = Category::search,
+     .needs_release = Release::v0_2,
      .group = Group::search,
      .since = "0.2.0",
      .complexity = "O(N) where N is the size of the records",

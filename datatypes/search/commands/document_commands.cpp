@@ -89,6 +89,7 @@ constexpr CommandSpec kDocumentSpecs[] = {
      .flags = Flag::write,
      .categories = Category::search,
      .keys = one_key(Use::rm | Use::erase, 2),
+     .needs_release = Release::v0_2,
      .group = Group::search,
      .since = "8.0.0",
      .complexity = "O(1)",
