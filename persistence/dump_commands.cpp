@@ -10,7 +10,6 @@
 #include "datatypes/extension/module_format.h"
 #include "datatypes/json/type.h"
 #include "datatypes/keyspace/lazy_free.h"
-#include "datatypes/search/indexed_keys.h"
 #include "datatypes/timeseries/type.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/reader.h"
@@ -250,7 +249,7 @@ Status DumpCommands::restore(Context& cx) {
         const Type old_type = existing != nullptr ? existing->logical_type() : value.type;
         Entry* entry = cx.db().put(key, existing, value, deadline);
         set_age(cx, *entry, options);
-        search::note_restored_key(cx.keyspace, cx.db(), *entry);
+        cx.keyspace.changes.report_restore(cx.db(), *entry);
         if (existing == nullptr) cx.appeared(key.text);
         cx.changed(key.text, events::kRestore);
         if (value.type == Type::array) ++array::g_changes;

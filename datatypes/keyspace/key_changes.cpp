@@ -29,12 +29,14 @@ bool covers_type(const KeyFilter& filter, std::optional<Type> type) {
 
 void KeyChanges::add(KeyObserver& observer, KeyFilter filter) {
     KEEL_CHECK(records_.empty());
+    has_costly_observer_ = has_costly_observer_ || filter.is_costly;
     observers_.push_back({&observer, std::move(filter)});
     is_observed_ = true;
 }
 
 void KeyChanges::remove(const KeyObserver& observer) {
     std::erase_if(observers_, [&observer](const Registration& one) { return one.observer == &observer; });
+    has_costly_observer_ = std::ranges::any_of(observers_, [](const Registration& one) { return one.filter.is_costly; });
     set_charges(charges_);
 }
 
@@ -138,6 +140,13 @@ void KeyChanges::report_move(const Database& db, const Entry* from, const Entry&
     if (!records_.empty() && find(db, Key{to.key()}) != nullptr) return;  // after_change() has the address
     for (const auto& [observer, filter] : observers_) {
         if (covers_key(filter, db, to.key()) && covers_type(filter, to.logical_type())) observer->on_move(db, from, to);
+    }
+}
+
+void KeyChanges::report_restore(const Database& db, const Entry& entry) {
+    for (const auto& [observer, filter] : observers_) {
+        if (covers_key(filter, db, entry.key()) && covers_type(filter, entry.logical_type()))
+            observer->on_restore(db, entry);
     }
 }
 

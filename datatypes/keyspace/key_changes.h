@@ -26,6 +26,9 @@ class KeyChanges {
     [[nodiscard]] bool has_records() const { return needs_report_; }
     // Call it when a command or a slice ends. `cause` applies to the keys that have neither expired nor been evicted.
     void report(ChangeCause cause);
+    // KeyFilter::is_costly
+    [[nodiscard]] bool has_costly_observer() const { return has_costly_observer_; }
+    void report_restore(const Database& db, const Entry& entry);
     // Of the records. It does not count against maxmemory, or evicting a key would cause the eviction of others.
     [[nodiscard]] std::size_t memory_bytes() const;
 
@@ -69,6 +72,7 @@ class KeyChanges {
 
     bool is_observed_ = false;
     bool needs_report_ = false;
+    bool has_costly_observer_ = false;
     OpenCharges* charges_ = nullptr;
     std::vector<Registration> observers_;
     std::vector<Record> records_;

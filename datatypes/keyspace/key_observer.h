@@ -32,6 +32,7 @@ struct KeyFilter {
     const Database* db = nullptr;  // null: all. It keeps its identity through SWAPDB
     std::string prefix{};
     std::optional<Type> type{};
+    bool is_costly = false;  // the observer can take far longer than the write, so a batch of writes may have to yield
 };
 
 class KeyObserver {
@@ -42,6 +43,8 @@ class KeyObserver {
     virtual void after_change(const Database& db, const Key& key, const Entry* now, ChangeCause cause) = 0;
     // The same value has another address or form: compaction, or the tier. `from` may already be freed.
     virtual void on_move(const Database& /*db*/, const Entry* /*from*/, const Entry& /*to*/) {}
+    // RESTORE has stored the key, perhaps for MIGRATE. after_change() follows.
+    virtual void on_restore(const Database& /*db*/, const Entry& /*entry*/) {}
     // All keys of the database are about to be removed: a flush, or a full resync.
     virtual void on_reset(const Database& db) = 0;
     // SWAPDB has given the database another index.

@@ -325,6 +325,7 @@ void Database::retire(const ValueRef& value, bool lazily) {
 void Database::clear(bool lazily) {
     if (namespaces() != nullptr) namespaces()->clear();
     if (hooks_.changes() != nullptr) hooks_.changes()->report_reset(*this);
+    for (DatasetPart* const part : home_.parts.all()) part->on_flush(*this);
     if (table_.size() == 0 && hooks_.views() == nullptr) return;
     if (table_.size() != 0) ++home_.flushes_;
     expected.invalidate();
@@ -624,7 +625,16 @@ void Keyspace::swap(int a, int b) {
 void Keyspace::clear(bool lazily) {
     ages.reuse.reset();
     for (const auto& db : databases_) db->clear(lazily);
-    if (shared.any()) shared.state->reset();
+    for (DatasetPart* const part : parts.all()) {
+        if (part->describes_keys()) part->clear();
+    }
+}
+
+void Keyspace::clear_with_parts(bool lazily) {
+    clear(lazily);
+    for (DatasetPart* const part : parts.all()) {
+        if (!part->describes_keys()) part->clear();
+    }
 }
 
 void Keyspace::hide_slots(const SlotFilter& slots) {

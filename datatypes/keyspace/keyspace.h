@@ -18,6 +18,7 @@
 #include "conf/settings_view.h"
 #include "datatypes/keyspace/age.h"
 #include "datatypes/keyspace/database.h"
+#include "datatypes/keyspace/dataset_part.h"
 #include "datatypes/keyspace/expiry_tree.h"
 #include "datatypes/keyspace/key_changes.h"
 #include "datatypes/keyspace/lag_histogram.h"
@@ -102,8 +103,10 @@ class Keyspace {
     // Removes what is due, announcing each key, for at most about `budget_us` by `clock`. Returns true if due keys
     // are left.
     bool remove_due(UnixMs now, const Clock& clock, std::int64_t budget_us);
-    // Also discards the SiteState, which describes the keys.
+    // FLUSHALL. Also clears the parts that describe the keys.
     void clear(bool lazily);
+    // Before the dataset is replaced: removes all keys, and clears all parts.
+    void clear_with_parts(bool lazily);
     // Exchanges two databases: each then goes by the other's number. Ends the life of references to them.
     void swap(int a, int b);
     // Cluster mode. The keys of these slots are copies that a slot migration owns: they neither expire nor are evicted,
@@ -171,6 +174,7 @@ class Keyspace {
     PinnedKeys pinned;
     SharedKeys shared;
     KeyChanges changes;
+    DatasetParts parts;
     search::Catalog* search = nullptr;  // null in programs without search
 
   private:

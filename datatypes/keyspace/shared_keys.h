@@ -7,37 +7,18 @@
 //   2. An expired shared key is hidden, but only the site removes it (Keyspace::first_held). It does so before each write.
 #pragma once
 
-#include <absl/functional/function_ref.h>
-
 #include <algorithm>
-#include <functional>
 #include <string>
 #include <vector>
 
-#include "protocol/base/result.h"
+#include "protocol/base/bytes.h"
 
 namespace keel {
 
-// The AUX field of a snapshot that holds one part of the SiteState.
+class DatasetPart;
+
+// The AUX field of a snapshot that holds one part of a site's state: its group and its journal.
 inline constexpr Bytes kSiteField = "keel-site";
-
-// The group and the journal of a site, which belong to the dataset.
-class SiteState {
-  public:
-    using PartSink = absl::FunctionRef<Status(Bytes part)>;
-    // Passes the parts of one moment to the sink. May read files, on any thread or in a forked child.
-    using Saved = std::function<Status(PartSink)>;
-
-    // Empty outside a group.
-    [[nodiscard]] virtual Saved save() const = 0;
-    // Takes the parts in their order.
-    virtual Status load(Bytes part) = 0;
-    // The dataset is about to be replaced.
-    virtual void reset() = 0;
-
-  protected:
-    ~SiteState() = default;
-};
 
 struct SharedKeys {
     [[nodiscard]] bool any() const { return !prefixes.empty(); }
@@ -47,7 +28,7 @@ struct SharedKeys {
     }
 
     std::vector<std::string> prefixes;  // set by Keyspace::share_prefixes()
-    SiteState* state = nullptr;         // null in programs other than the server
+    DatasetPart* state = nullptr;       // null in programs other than the server
 };
 
 // The arguments of the command SITE APPLY for a part. None exceeds the lowest proto-max-bulk-len.

@@ -60,10 +60,6 @@ bool may_reach_prefix(const Keyspace& keyspace, int db, const Command& command, 
     return index == nullptr || overlaps(*index, prefix);
 }
 
-void note_restored_key(Keyspace& keyspace, const Database& db, const Entry& entry) {
-    if (keyspace.search != nullptr) keyspace.search->note_imported(db, entry);
-}
-
 Status check_deletable(const Keyspace& keyspace, const Index& index, const SettingsView& settings) {
     const auto is_covered = [&index](Bytes prefix) { return overlaps(index, prefix); };
     if (index.db().index() == 0 && std::ranges::any_of(keyspace.shared.prefixes, is_covered))

@@ -16,7 +16,6 @@ namespace keel {
 class Command;
 class Database;
 class Effects;
-class Entry;
 class Keyspace;
 }  // namespace keel
 
@@ -27,9 +26,6 @@ class Index;
 // For a request with Flag::uses_index. True for an unknown index, which an earlier command of a transaction may create.
 [[nodiscard]] bool may_reach_prefix(const Keyspace& keyspace, int db, const Command& command,
                                     std::span<const Bytes> arguments, Bytes prefix);
-
-// For RESTORE, which also serves MIGRATE: the key may be one that SKIPINITIALSCAN left out.
-void note_restored_key(Keyspace& keyspace, const Database& db, const Entry& entry);
 
 // Fails if the index covers keys of a backing store: only the rows that happen to be cached would be deleted.
 // Likewise for shared keys, whose deletion would not reach the other sites.

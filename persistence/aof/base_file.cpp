@@ -79,7 +79,7 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
         out.write(text);
         return out.status();
     };
-    KEEL_TRY(stream.plan().site ? stream.plan().site(write_site_part) : Status{});
+    KEEL_TRY(stream.plan().site.each(write_site_part));
     int selected = -1;
     KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {
         if (key.header.db != selected) write({"SELECT", integer_text(selected = key.header.db)});

@@ -181,7 +181,7 @@ Status SnapshotLoader::read_aux() {
     }
     if (name == kSiteField) {
         if (options_.witness != nullptr) return options_.witness->on_site_part(value);
-        return keyspace_.shared.state != nullptr ? keyspace_.shared.state->load(value) : Status{};
+        return keyspace_.shared.state != nullptr ? keyspace_.shared.state->load(name, value) : Status{};
     }
     has_place_ = has_place_ || name == "repl-id";
     if (facts_.size() < kMostFacts || name == kSlotMigrationField) facts_.emplace_back(std::move(name), std::string{value});

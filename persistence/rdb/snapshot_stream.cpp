@@ -138,7 +138,7 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
                       .key_delay_us = settings.key_save_delay_us};
     if (!content.as_payloads) plan.dialect = dialect_for(form, content.keyspace);
     if (!content.without_keys && !content.slots) {
-        if (const SiteState* const site = content.keyspace.shared.state) plan.site = site->save();
+        if (const DatasetPart* const site = content.keyspace.shared.state) plan.site = site->save(kSiteField);
         for (std::string& definition : search::save_definitions(content.keyspace)) {
             plan.facts.emplace_back(search::kIndexField, std::move(definition));
             plan.has_indexes = true;

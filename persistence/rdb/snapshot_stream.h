@@ -55,7 +55,7 @@ struct SnapshotPlan {
     Writer::Options options;
     std::int32_t key_delay_us;  // rdb-key-save-delay
     bool has_indexes = false;   // their definitions are among the facts
-    SiteState::Saved site{};
+    SavedValues site{};
 
     // How long to sleep after this many keys.
     [[nodiscard]] std::int64_t delay_after_us(std::uint64_t keys) const;

@@ -62,8 +62,7 @@ class SnapshotWriter {
     }
 
     Status write_site_state() {
-        if (!plan_.site) return {};
-        return plan_.site([this](Bytes part) {
+        return plan_.site.each([this](Bytes part) {
             put(Opcode::aux);
             out_.string(kSiteField);
             out_.length(part.size());  // without LZF: most of a large journal is already compressed

@@ -204,7 +204,7 @@ void Site::take_log(absl::FunctionRef<void(Bytes part)> write) {
     clear_buffer(log_);
 }
 
-SiteState::Saved Site::save(std::optional<SiteId> joiner) const {
+SavedValues::Producer Site::save(std::optional<SiteId> joiner) const {
     std::string first = make_part(joiner || is_joining_ ? PartKind::joining : PartKind::group);
     group_.encode(first, joiner.value_or(group_.self().id));
     auto chunks = std::make_shared<std::vector<std::pair<ChunkBytes, std::shared_ptr<const SpilledChunk>>>>();
@@ -212,7 +212,7 @@ SiteState::Saved Site::save(std::optional<SiteId> joiner) const {
     for (const Chunk& chunk : journal_.chunks())
         chunks->emplace_back(journal_.is_open(chunk) ? std::make_shared<std::string>(*chunk.bytes) : chunk.bytes,
                              chunk.spilled);
-    return [first = std::move(first), chunks](SiteState::PartSink sink) -> Status {
+    return [first = std::move(first), chunks](SavedValues::Sink sink) -> Status {
         KEEL_TRY(sink(first));
         for (const auto& [bytes, spilled] : *chunks) {
             KEEL_TRY(const std::string read, bytes != nullptr ? Result{std::string{}} : spilled->read_compressed());

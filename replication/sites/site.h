@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 
+#include "datatypes/keyspace/dataset_part.h"
 #include "datatypes/keyspace/shared_keys.h"
 #include "replication/sites/conflict_log.h"
 #include "replication/sites/group.h"
@@ -68,7 +69,7 @@ class Site {
     // Passes the part with the records since the last call to `write`, if there are any.
     void take_log(absl::FunctionRef<void(Bytes part)> write);
     // With `joiner`: as the state of that site, before its copy is complete.
-    [[nodiscard]] SiteState::Saved save(std::optional<SiteId> joiner = std::nullopt) const;
+    [[nodiscard]] SavedValues::Producer save(std::optional<SiteId> joiner = std::nullopt) const;
     // `site` is null outside a group. Returns the state that the part has replaced, if any.
     static Result<std::unique_ptr<Site>> load(std::unique_ptr<Site>& site, Bytes part);
 

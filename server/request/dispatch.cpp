@@ -7,7 +7,6 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "datatypes/encodings/hash.h"
-#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
@@ -248,7 +247,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
         cause = ChangeCause::slot_import;
     server_.keyspace.changes.report(cause);
     if (cause != ChangeCause::command || running_ == nullptr || depth_ != 0) return;
-    if (!search::has_definitions(server_.keyspace) || running_session_->parked != Parked::no) return;
+    if (!server_.keyspace.changes.has_costly_observer() || running_session_->parked != Parked::no) return;
     // Indexing can take far longer than the write itself, so a batch of such writes has to yield.
     const std::uint64_t ended = std::exchange(lap_, CycleClock::ticks());
     const std::uint64_t indexing_ns = CycleClock::ns(lap_ - ended);

@@ -78,7 +78,7 @@ Status spool_shared_keys(const SharedKeys& shared, rdb::SnapshotStream& snapshot
     return {};
 }
 
-Status write_copy(const SiteState::Saved& state, CopySpool& keys, SnapshotChunkQueue& frames) {
+Status write_copy(const SavedValues::Producer& state, CopySpool& keys, SnapshotChunkQueue& frames) {
     KEEL_TRY(state([&frames](Bytes part) { return write_copy_part(part, frames); }));
     for (;;) {
         KEEL_TRY(std::string frame, keys.pop());

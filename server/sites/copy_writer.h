@@ -18,6 +18,6 @@ inline constexpr Bytes kPartCommand = "PART";
 // On the thread of the snapshot.
 Status spool_shared_keys(const SharedKeys& shared, rdb::SnapshotStream& snapshot, CopySpool& keys);
 // On another thread, at the pace of the joiner. `state` is of the moment of the snapshot.
-Status write_copy(const SiteState::Saved& state, CopySpool& keys, SnapshotChunkQueue& frames);
+Status write_copy(const SavedValues::Producer& state, CopySpool& keys, SnapshotChunkQueue& frames);
 
 }  // namespace keel::sites

@@ -19,14 +19,31 @@
 
 namespace keel::sites {
 
+namespace {
+
+void write_site_apply(Bytes part, PartField::CommandSink write) {
+    std::vector<Bytes> arguments;
+    make_site_apply(part, arguments);
+    write(arguments);
+}
+
+}  // namespace
+
 LocalSite::LocalSite(const Dependencies& deps, std::function<void()> on_replaced, std::function<void()> on_read)
-    : deps_(deps), on_replaced_(std::move(on_replaced)), on_read_(std::move(on_read)) {
+    // Most of a large journal is already compressed.
+    : DatasetPart({{.name = kSiteField, .kind = FieldKind::uncompressed, .to_command = write_site_apply}}),
+      deps_(deps),
+      on_replaced_(std::move(on_replaced)),
+      on_read_(std::move(on_read)) {
+    deps_.keyspace.parts.add(*this);
     deps_.keyspace.shared.state = this;
 }
 
 LocalSite::~LocalSite() { deps_.keyspace.shared = {}; }
 
-Status LocalSite::load(Bytes part) {
+SavedValues LocalSite::save(Bytes /*field*/) const { return site_ ? SavedValues::from(site_->save()) : SavedValues{}; }
+
+Status LocalSite::load(Bytes /*field*/, Bytes part) {
     KEEL_TRY(take(part));
     if (deps_.role.is_applying) return {};
     // No background task keeps up with the loading of a file.
@@ -65,11 +82,13 @@ Status LocalSite::check_new_prefixes() {
     // The error causes a full resync.
     if (deps_.role.is_applying && !deps_.replicator.divergence_text().empty())
         shareable = Error{"this replica has writes or evictions of its own, which may include shared keys"};
-    if (!shareable) reset();
+    if (!shareable) clear();
     return shareable;
 }
 
-void LocalSite::reset() { note_replaced(std::exchange(site_, nullptr)); }
+void LocalSite::clear() {
+    if (site_ != nullptr) note_replaced(std::exchange(site_, nullptr));
+}
 
 void LocalSite::note_replaced(std::unique_ptr<Site> old) {
     deps_.keyspace.share_prefixes(site_ ? site_->group().prefixes() : std::vector<std::string>{});

@@ -13,7 +13,7 @@
 
 namespace keel::sites {
 
-class LocalSite final : public SiteState {
+class LocalSite final : public DatasetPart {
   public:
     // `on_replaced`: the Site is another object now, or none. `on_read`: a part of a file has been loaded; it may block.
     LocalSite(const Dependencies& deps, std::function<void()> on_replaced, std::function<void()> on_read);
@@ -26,9 +26,14 @@ class LocalSite final : public SiteState {
     Site& operator*() const { return *site_; }
     Site* operator->() const { return site_.get(); }
 
-    [[nodiscard]] Saved save() const override { return site_ ? site_->save() : Saved{}; }
-    Status load(Bytes part) override;
-    void reset() override;
+    [[nodiscard]] SavedValues save(Bytes field) const override;
+    Status load(Bytes field, Bytes part) override;
+    void clear() override;
+    [[nodiscard]] bool describes_keys() const override { return true; }
+    [[nodiscard]] bool is_empty() const override { return site_ == nullptr; }
+    // Each node trims and compresses its journal at its own pace.
+    void digest(DigestVisitor /*visit*/) const override {}
+
     // Fails if the settings conflict with the loaded prefixes. From now on, load() checks that.
     Status end_startup();
 

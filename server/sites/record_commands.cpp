@@ -97,7 +97,7 @@ Status site_apply(SiteService& service, Context& cx) {
     const std::span<const Bytes> pieces = cx.args.rest();
     std::string joined;
     for (const Bytes piece : pieces.first(pieces.size() > 1 ? pieces.size() : 0)) joined += piece;
-    KEEL_TRY(with_code("ERR ", service.site().load(pieces.size() > 1 ? joined : pieces[0])));
+    KEEL_TRY(with_code("ERR ", service.site().load(kSiteField, pieces.size() > 1 ? joined : pieces[0])));
     cx.reply().ok();
     return {};
 }

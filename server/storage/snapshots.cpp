@@ -324,7 +324,7 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
     if (loaded) note_own_snapshot(path());
     if (deps_.keyspace.shared.any() && (!loaded || !save_first)) {
         log_warning("Discarding the site state of the snapshot, which may not match the data. The keys are now local");
-        deps_.keyspace.shared.state->reset();
+        deps_.keyspace.shared.state->clear();
     }
     return loaded;
 }

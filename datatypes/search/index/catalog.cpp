@@ -68,7 +68,7 @@ void Catalog::update_filters() {
     for (const auto& [db, group] : groups_) {
         const Bytes first = group.by_prefix.begin()->first;
         const auto* const end = std::ranges::mismatch(first, group.by_prefix.rbegin()->first).in1;
-        keyspace_.add_observer(*this, {.db = db, .prefix = {first.begin(), end}});
+        keyspace_.add_observer(*this, {.db = db, .prefix = {first.begin(), end}, .is_costly = true});
     }
     has_stale_filters_ = false;
 }
@@ -126,7 +126,8 @@ void Catalog::each_index_of(const Database& db, Bytes key, Visit visit) {
     }
 }
 
-void Catalog::note_imported(const Database& db, const Entry& entry) {
+// The key may be one that SKIPINITIALSCAN left out.
+void Catalog::on_restore(const Database& db, const Entry& entry) {
     each_index_of(db, entry.key(), [&entry](Index& index) { index.note_imported(entry); });
 }
 

@@ -75,8 +75,6 @@ class Catalog final : private KeyObserver {
     void set_alias(const Database& db, Bytes alias, std::shared_ptr<Index> index);
     // Call it after changing an index directly.
     void schedule(Index& index);
-    // Index::note_imported() for the indexes of the key.
-    void note_imported(const Database& db, const Entry& entry);
 
     [[nodiscard]] bool has_work() const { return !busy_.empty() || has_stale_filters_; }
 
@@ -101,6 +99,7 @@ class Catalog final : private KeyObserver {
 
     void before_change(const Database& db, const Entry& entry) override;
     void after_change(const Database& db, const Key& key, const Entry* now, ChangeCause cause) override;
+    void on_restore(const Database& db, const Entry& entry) override;
     void on_reset(const Database& db) override;
 
     [[nodiscard]] const DatabaseIndexes& find_group(const Database& db) const;
