@@ -53,7 +53,7 @@ void SharedDefinitions::put(const DefinitionRecord& record) {
 }
 
 // The records of databases that this node lacks are kept for other nodes, and are forgotten with the last database.
-void SharedDefinitions::on_reset(const Database& db) {
+void SharedDefinitions::forget(const Database& db) {
     const int next = db.index() + 1;
     table_.forget(db.index(), next == keyspace_.count() ? INT32_MAX : next);
 }

@@ -52,6 +52,8 @@ class SharedDefinitions final : private KeyObserver {
     void load(const DefinitionRecords& records);
     // From the AOF or the primary.
     void replay(const DefinitionRecords& records);
+    // The database is being emptied.
+    void forget(const Database& db);
 
     // ---- On a primary of a cluster. adopt_unversioned() must precede the others.
 
@@ -75,7 +77,7 @@ class SharedDefinitions final : private KeyObserver {
   private:
     void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
                       ChangeCause /*cause*/) override {}
-    void on_reset(const Database& db) override;
+    void on_reset(const Database& db) override { forget(db); }
 
     void put(const DefinitionRecord& record);
     void record_change(const DefinitionKey& key, const DefinitionVersion& version, bool skips_scan);

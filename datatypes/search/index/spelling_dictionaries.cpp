@@ -32,7 +32,7 @@ bool SpellingDictionaries::remove(const Database& db, Bytes name, Bytes word) {
     return true;
 }
 
-void SpellingDictionaries::on_reset(const Database& db) {
+void SpellingDictionaries::drop_all(const Database& db) {
     std::erase_if(lists_, [&db](const auto& one) { return one.first.first == &db; });
 }
 

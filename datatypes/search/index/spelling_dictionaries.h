@@ -43,11 +43,12 @@ class SpellingDictionaries final : private KeyObserver {
     bool add(const Database& db, Bytes name, Bytes word);
     bool remove(const Database& db, Bytes name, Bytes word);
     void drop(const Database& db, Bytes name) { lists_.erase({&db, std::string{name}}); }
+    void drop_all(const Database& db);
 
   private:
     void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
                       ChangeCause /*cause*/) override {}
-    void on_reset(const Database& db) override;
+    void on_reset(const Database& db) override { drop_all(db); }
 
     Keyspace& keyspace_;
     LazyFree& lazy_free_;

@@ -41,6 +41,9 @@ class UnsupportedIndexes final : private KeyObserver {
         keyspace_.add_observer(*this, {.prefix = "\xff\xff"});  // only for flushes, so any rare prefix will do
     }
     void remove(const Database& db, Bytes name) { kept_.erase({&db, std::string{name}}); }
+    void remove_all(const Database& db) {
+        std::erase_if(kept_, [&db](const auto& one) { return one.first.first == &db; });
+    }
 
   private:
     void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,

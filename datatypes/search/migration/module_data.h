@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "datatypes/extension/module_items.h"
+#include "datatypes/keyspace/dataset_part.h"
 #include "datatypes/search/saved_indexes.h"
 
 namespace keel::search {
@@ -34,10 +35,28 @@ struct ConvertedField {
 [[nodiscard]] std::vector<ConvertedField> convert_module_data(Bytes module, unsigned version,
                                                               std::span<const ModuleItem> items);
 void warn_of_temporary(Bytes index);
+// Reads and converts a record. Requires is_search_data().
+Status read_module_fields(const ModuleRecord& record, absl::FunctionRef<Status(const ConvertedField&)> visit);
 
 // These write the record behind its opcode, for database 0, or nothing if it would be empty. Redis expects the first
 // before the keys, and the second after them.
 void save_redis_indexes(const Keyspace& keyspace, Saver& out);
 void save_redis_dictionaries(const Keyspace& keyspace, Saver& out);
+
+// Adds these records to snapshots. It has no state: they are another form of SavedDefinitions.
+class ModuleData final : public DatasetPart {
+  public:
+    // Requires Keyspace::search, which must outlive it.
+    explicit ModuleData(Keyspace& keyspace);
+
+    [[nodiscard]] SavedValues save(Bytes /*field*/) const override { return {}; }
+    Status load(Bytes /*field*/, Bytes /*value*/) override { return {}; }
+    void clear() override {}
+    void save_module(Bytes field, const SettingsView& settings, Saver& out) const override;
+    Status load_module(const ModuleRecord& record) override;
+
+  private:
+    Keyspace& keyspace_;
+};
 
 }  // namespace keel::search
