@@ -38,7 +38,7 @@ bool is_directive_at(LineArguments arguments, std::size_t index, Bytes directive
 }
 
 bool names_secret(Bytes name) {
-    if (const Parameter* const parameter = find_parameter(name)) return parameter->is(ParameterFlag::sensitive);
+    if (const Parameter* const parameter = find_parameter(name)) return parameter->is_secret();
     return equal_nocase(name, "auth-pass") || equal_nocase(name, "sentinel-pass");
 }
 
