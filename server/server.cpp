@@ -13,7 +13,6 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "datatypes/encodings/used_memory.h"
-#include "datatypes/keyspace/namespaces.h"
 #include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
@@ -22,10 +21,10 @@
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
 #include "server/commands/families.h"
-#include "server/core/cold_keys.h"
 #include "server/core/request_tracer.h"
 #include "server/debug/key_digests.h"
 #include "server/fanout/fanout_service.h"
+#include "server/features.h"
 #include "server/http/metrics_port.h"
 #include "server/namespaces/change_feeds.h"
 #include "server/namespaces/namespace_limits.h"
@@ -39,7 +38,6 @@
 #include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 #include "server/tasks.h"
-#include "server/tier/namespace_cooling.h"
 #include "server/tier/tier.h"
 
 namespace keel {
@@ -83,44 +81,17 @@ class UntoldChanges {
     std::uint64_t bytes_ = 0;
 };
 
-// The bytes that count for maxmemory. Not `buffers`, which the AOF has still to write or replicas have to get, nor what is remembered of keys that
-// are being evicted: both go by themselves, and for long names all keys would go. What scripts hold in Lua has a bound
-// of its own, and no key should go for it; but for the little that every interpreter takes, so that the figure is that
-// of INFO.
-std::uint64_t memory_against_limit(const script::Scripting& scripting, std::uint64_t buffers, std::uint64_t untold) {
+// What scripts hold in Lua has a limit of its own. The little that every interpreter needs does count.
+std::uint64_t uncounted_script_bytes(const script::Scripting& scripting) {
     constexpr std::uint64_t kUsual = std::uint64_t{1} << 20;
-    const std::uint64_t all = used_memory();
-    const std::uint64_t used = all - std::min(all, buffers + untold);
     const std::uint64_t held = scripting.vm_bytes();
-    return held <= kUsual ? used : used - std::min(used, held - kUsual);
+    return held - std::min(held, kUsual);
 }
 
-std::unique_ptr<BackingStores> make_stores(Server& server) {
-    const auto admit_write = [&server] { return server.dispatcher.admit_own_write(); };
-    cluster::ThisNode* const node = server.cluster ? &server.cluster->rules() : nullptr;
-    return std::make_unique<BackingStores>(
-        stores::Dependencies{.settings = server.settings,
-                             .clock = server.clock,
-                             .random = server.random,
-                             .keyspace = server.keyspace,
-                             .effects = server.effects,
-                             .clients = server.clients,
-                             .waiters = server.waiters,
-                             .executor = server.dispatcher,
-                             .role = server.role,
-                             .loading = server.loading,
-                             .pause = server.pause,
-                             .lazy_free = server.lazy_free,
-                             .held_replies = server.clients.held_replies(),
-                             .stream = server.stream,
-                             .append_log = server.append_log,
-                             .replicator = server.replicator,
-                             .quorum = server.voter_quorum,
-                             .audit = server.audit,
-                             .exporter = *server.exporter,
-                             .primary_profile = server.settings_exchange.primary_profile(),
-                             .cluster = node,
-                             .admit_write = admit_write});
+// The memory that counts for maxmemory. The names of keys that are being evicted do not, or long names would evict all keys.
+std::uint64_t counted_bytes(const Server& server, UntoldChanges& untold) {
+    const std::uint64_t all = used_memory();
+    return all - std::min(all, server.uncounted_bytes() + untold.bytes()) + server.compaction.lasting_holes();
 }
 
 std::unique_ptr<FileEncryption> make_file_encryption(Server& server) {
@@ -128,110 +99,6 @@ std::unique_ptr<FileEncryption> make_file_encryption(Server& server) {
         const repl::ReplicaLink::State state = server.replicator.node().link().state();
         return state == repl::ReplicaLink::State::receiving || state == repl::ReplicaLink::State::loading;
     });
-}
-
-std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
-    const auto owns_slot = [&server](unsigned slot) {
-        const cluster::Nodes& nodes = server.cluster->rules().nodes();
-        return nodes.owner(slot) == &nodes.leader();
-    };
-    const auto is_far_over = [&server] {
-        return server.settings.memory.max_bytes != 0 &&
-               server.evictor.excess_bytes() > max_promotion_excess(server.settings);
-    };
-    return std::make_unique<ChangeFeeds>(FeedDependencies{.settings = server.settings,
-                                                          .clock = server.clock,
-                                                          .keyspace = server.keyspace,
-                                                          .effects = server.effects,
-                                                          .role = server.role,
-                                                          .loading = server.loading,
-                                                          .stream = server.stream,
-                                                          .owns_slot = owns_slot,
-                                                          .is_far_over_maxmemory = is_far_over});
-}
-
-void update_loads_keys(Server& server) {
-    server.shares_keys = server.keyspace.shared.any();
-    server.loads_keys = server.tier || (server.stores && !server.settings.stores.all.empty()) || server.shares_keys;
-    auto& on_fetch = server.dispatcher.prefetcher().on_fetch;
-    on_fetch = nullptr;
-    if (server.shares_keys) on_fetch = [&server](auto calls) { server.sites->recorder().prefetch(calls); };
-}
-
-std::unique_ptr<SiteService> make_sites(Server& server) {
-    const auto run_handler = [&server](Context& cx, const Call& call) {
-        return server.tier ? server.tier->run(cx, call) : call.command->run(cx);
-    };
-    return std::make_unique<SiteService>(sites::Dependencies{server.replication_deps, server.lazy_free,
-                                                             server.memory_limit, server.source.forkless(),
-                                                             server.dispatcher.context(), run_handler,
-                                                             [&server] { update_loads_keys(server); }});
-}
-
-void apply_feed_settings(Server& server) {
-    if (std::ranges::none_of(server.settings.namespaces.all, &NamespaceSettings::has_feed)) {
-        server.after_command.set_stream(&server.stream);
-        server.removals.set_last_value_reader(nullptr);
-        return server.feeds.reset();
-    }
-    if (!server.feeds) server.feeds = make_feeds(server);
-    FeedWriter& writer = server.feeds->writer();
-    server.after_command.set_stream(&server.stream, &writer);
-    server.removals.set_last_value_reader(
-        [&writer](const Database& db, const Entry& entry) { writer.keep_last_value(db, entry); });
-    server.feeds->directory().configure();
-}
-
-void apply_store_settings(Server& server) {
-    if (!server.stores) {
-        if (server.settings.stores.all.empty() || server.sentinel) return;
-        server.stores = make_stores(server);
-        server.backed_slots = server.stores.get();
-        server.evictor.set_cached_rows(server.stores.get());
-        server.settings_comparison.publish(stores::kLifetimesSetting,
-                                           [&server] { return server.stores->published_lifetimes(); });
-    }
-    server.stores->apply_settings();
-    update_loads_keys(server);
-}
-
-void apply_namespace_settings(Server& server) {
-    if (server.sentinel || (!server.namespace_limits && server.settings.namespaces.all.empty())) return;
-    server.namespace_limits.reset();
-    server.keyspace.configure_namespaces(server.settings);
-    server.namespace_levels.update();
-    apply_feed_settings(server);
-    const auto make_cooling = [&server](const Namespace& space) -> std::unique_ptr<LimitCooling> {
-        return std::make_unique<tier::NamespaceCooling>(server.tier, space, server.settings.tier, server.clock);
-    };
-    if (server.keyspace.namespaces() == nullptr) return;
-    server.namespace_limits =
-        std::make_unique<NamespaceLimits>(server.keyspace, server.evictor, server.reclaimer, server.dispatcher,
-                                          make_cooling, server.settings, server.clock);
-}
-
-[[gnu::noinline]] std::uint64_t cluster_buffer_bytes(Server& server) {
-    // The largest reply, which the caller adds, may be one of these.
-    const std::size_t to_shards = server.fanout ? server.fanout->sessions().unsent_bytes() : 0;
-    return server.cluster->transfers().buffer_bytes() + to_shards -
-           std::min(to_shards, server.clients.largest_reply_bytes());
-}
-
-void set_up_fanout(Server& server) {
-    server.fanout = std::make_unique<FanoutService>(FanoutDependencies{
-        server.cluster_deps, server.users, server.lazy_free,
-        [&server](int socket) -> Session& {
-            return server.clients.adopt({socket, "shardlink:0", "shardlink:0", false, false, nullptr});
-        },
-        [&server](std::uint64_t session_id) { server.sliced_replies.wake(session_id); },
-        [&server](Session& session, const Call& call) {
-            return server.dispatcher.check_permissions(session, call, acl::Where::toplevel);
-        }});
-    server.dispatcher.context().shards = server.fanout.get();
-    server.search->join_cluster(server.cluster_deps, *server.fanout);
-    server.migrations.on_key_moved = [&server](Bytes key) {
-        server.cluster->departures().note(slot_of(key), server.clock.steady_us());
-    };
 }
 
 }  // namespace
@@ -243,7 +110,6 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       facts(std::move(process_facts)),
       random(random_seed()),
       tracer(std::make_unique<RequestTracer>(settings.latency.tracing, clock, random_seed())),
-      exporter(std::make_unique<otlp::Exporter>(settings, *tracer, facts.run_id)),
       hot_keys(clock, random),
       dialer(poller, tls, settings.network, settings.tls),
       scheduler(clock, settings.process.hz),
@@ -252,16 +118,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       removals(effects, latency, settings.latency, clock),
       keyspace(prepare_databases(settings), lazy_free, removals, clock.wall_ms()),
       evictor(keyspace, removals, settings.memory, clock, random,
-              [this, untold = UntoldChanges{effects}]() mutable {
-                  const std::uint64_t buffers =
-                      stream_buffer_bytes(*this) + clients.oversized().bytes() + keyspace.views.extra_bytes() +
-                      (cluster ? cluster_buffer_bytes(*this) : 0) + (tier ? tier->buffer_bytes() : 0) +
-                      (shares_keys ? sites->uncounted_bytes() : 0) + exporter->queue_bytes() +
-                      clients.largest_reply_bytes();
-                  const std::uint64_t unreported =
-                      untold.bytes() + keyspace.changes.memory_bytes() + search->uncounted_bytes();
-                  return memory_against_limit(*scripting, buffers, unreported) + compaction.lasting_holes();
-              }),
+              [this, untold = UntoldChanges{effects}]() mutable { return counted_bytes(*this, untold); }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
       compaction(keyspace, settings.memory, clock, background),
       key_sizes(keyspace, clock),
@@ -272,18 +129,12 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       waiters(clients, dispatcher, *tracer, clock),
       key_gate(keyspace, settings, clients, waiters, clock),
       loading(clock, [this] { return loop.serve_meanwhile(); }),
-      reclaimer({.settings = settings,
-                 .clock = clock,
-                 .stats = stats,
-                 .latency = latency,
-                 .keyspace = keyspace,
-                 .memory_limit = memory_limit,
-                 .compaction = compaction,
-                 .clients = clients,
-                 .executor = dispatcher,
-                 .pause = pause,
-                 .loading = loading,
-                 .role = role}),
+      core{config,  settings,   clock,    random,  stats,    background, lazy_free,
+           poller,  dialer,     keyspace, effects, registry, clients,    clients.held_replies(),
+           pause,   dispatcher, waiters,  role,    loading,  audit,      stream,
+           services},
+      exporter(std::make_unique<otlp::Exporter>(core, *tracer, facts.run_id)),
+      reclaimer({core, latency, memory_limit, compaction}),
       blocking(waiters, dispatcher, clients, keyspace, pause, clock),
       watches(keyspace),
       monitors(
@@ -295,95 +146,23 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       tracking(clients, pubsub, settings.clients, settings.memory, random),
       key_events(pubsub, settings.notifications),
       script_host(*this),
-      scripting(std::make_unique<script::Scripting>(script::Dependencies{.settings = settings,
-                                                                         .stats = stats,
-                                                                         .registry = registry,
-                                                                         .clients = clients,
-                                                                         .executor = dispatcher,
-                                                                         .role = role,
-                                                                         .loading = loading,
-                                                                         .debug = debug,
-                                                                         .monitors = monitors,
-                                                                         .audit = audit,
-                                                                         .host = script_host},
+      scripting(std::make_unique<script::Scripting>(script::Dependencies{core, debug, monitors, script_host},
                                                     settings.scripting.insecure_api)),
       families(std::make_unique<CommandFamilies>(*this)),
+      features(make_features(*this)),
       users(registry, settings.acl),
       access{users, facts.users, access_log, clients, settings, stats, clock},
       audit(settings.acl, users, clock),
       reserved_connections(clients, stats, clock),
       acceptor(clients, reserved_connections, tls, users, settings, stats),
       source(keyspace, settings, clock),
-      replay_deps{.settings = settings,
-                  .clock = clock,
-                  .keyspace = keyspace,
-                  .effects = effects,
-                  .registry = registry,
-                  .users = users,
-                  .executor = dispatcher,
-                  .stream = stream,
-                  .ledger = slot_ledger,
-                  .has_renames = !facts.renames.empty()},
-      replication_deps{.config = config,
-                       .settings = settings,
-                       .clock = clock,
-                       .random = random,
-                       .stats = stats,
-                       .background = background,
-                       .poller = poller,
-                       .dialer = dialer,
-                       .keyspace = keyspace,
-                       .effects = effects,
-                       .clients = clients,
-                       .held_replies = clients.held_replies(),
-                       .pause = pause,
-                       .executor = dispatcher,
-                       .waiters = waiters,
-                       .key_gate = key_gate,
-                       .role = role,
-                       .loading = loading,
-                       .blocking = blocking,
-                       .watches = watches,
-                       .tracking = tracking,
-                       .scripting = *scripting,
-                       .source = source,
-                       .replay = replay_deps,
-                       .snapshots = snapshots,
-                       .stream = stream,
-                       .append_log = append_log,
-                       .migrations = migrations,
-                       .replicator = replicator,
-                       .confirmations = confirmations,
-                       .verification = verification,
-                       .settings_exchange = settings_exchange,
-                       .audit = audit,
-                       .run_id = facts.run_id},
+      replay_deps{core, users, slot_ledger, !facts.renames.empty()},
+      replication_deps{core,       role,          key_gate,     blocking,          watches,     tracking,
+                       *scripting, source,        replay_deps,  snapshots,         append_log,  migrations,
+                       replicator, confirmations, verification, settings_exchange, facts.run_id},
       replicator(replication_deps),
-      storage_deps{.config = config,
-                   .settings = settings,
-                   .clock = clock,
-                   .stats = stats,
-                   .poller = poller,
-                   .dialer = dialer,
-                   .keyspace = keyspace,
-                   .effects = effects,
-                   .clients = clients,
-                   .held_replies = clients.held_replies(),
-                   .pause = pause,
-                   .executor = dispatcher,
-                   .waiters = waiters,
-                   .tracer = *tracer,
-                   .role = role,
-                   .loading = loading,
-                   .debug = debug,
-                   .scripting = *scripting,
-                   .source = source,
-                   .replay = replay_deps,
-                   .snapshots = snapshots,
-                   .stream = stream,
-                   .append_log = append_log,
-                   .replication = replicator,
-                   .has_renames = !facts.renames.empty()},
+      storage_deps{core,        *tracer,   debug,      *scripting, source,
+                   replay_deps, snapshots, append_log, replicator, !facts.renames.empty()},
       snapshots(storage_deps),
       stream(storage_deps),
       append_log(storage_deps),
@@ -398,49 +177,14 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       discovery(replication_deps, pubsub),
       consistency(*this),
       write_gate(*this),
-      search(std::make_unique<SearchService>(replication_deps, lazy_free, memory_limit)),
+      search(make_search(*this)),
       sites(make_sites(*this)),
       sliced_replies(*this),
-      sentinel_deps{.config = config,
-                    .settings = settings,
-                    .clock = clock,
-                    .random = random,
-                    .poller = poller,
-                    .dialer = dialer,
-                    .waiters = waiters,
-                    .pubsub = pubsub,
-                    .sentinel = sentinel},
+      sentinel_deps{core, pubsub, sentinel},
       sentinel(facts.sentinel ? std::make_unique<SentinelNode>(sentinel_deps, std::move(*facts.sentinel)) : nullptr),
-      cluster_deps{.config = config,
-                   .settings = settings,
-                   .clock = clock,
-                   .random = random,
-                   .poller = poller,
-                   .dialer = dialer,
-                   .keyspace = keyspace,
-                   .effects = effects,
-                   .clients = clients,
-                   .pause = pause,
-                   .executor = dispatcher,
-                   .waiters = waiters,
-                   .loading = loading,
-                   .blocking = blocking,
-                   .pubsub = pubsub,
-                   .scripting = *scripting,
-                   .stream = stream,
-                   .migrations = migrations,
-                   .replicator = replicator,
-                   .evictor = evictor,
-                   .registry = registry,
-                   .source = source,
-                   .append_log = append_log,
-                   .quorum = voter_quorum,
-                   .ledger = slot_ledger,
-                   .settings_comparison = settings_comparison,
-                   .settings_exchange = settings_exchange,
-                   .audit = audit,
-                   .cluster = cluster,
-                   .stores = backed_slots},
+      cluster_deps{core,        blocking,   pubsub,       *scripting,  migrations,          replicator,        evictor,
+                   source,      append_log, voter_quorum, slot_ledger, settings_comparison, settings_exchange, cluster,
+                   backed_slots},
       cluster(settings.cluster_enabled && !sentinel ? std::make_unique<ClusterNode>(cluster_deps) : nullptr),
       key_digests(settings.process.keeps_key_digests ? std::make_unique<KeyDigests>(keyspace) : nullptr),
       metrics_port(std::make_unique<MetricsPort>(*this)),
@@ -462,10 +206,9 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         pubsub.forget(session);
         tracer->on_disconnect(session);
         waiters.on_disconnect(session);
-        if (stores) stores->on_disconnect(session);
+        services.on_disconnect(session);
         audit.record_disconnect(session);
         replicator.forget(session);
-        if (fanout) fanout->sessions().on_close(session);
         reserved_connections.on_close(session);
     });
     reserved_connections.set_voter_host_check([this](Bytes host) {
@@ -521,8 +264,7 @@ void Server::apply_settings() {
     call_recorder.update_thresholds();
     replicator.look_at_settings();
     if (cluster) cluster->look_at_settings();
-    apply_store_settings(*this);
-    apply_namespace_settings(*this);
+    apply_feature_settings(*this);
     clients.each([](Session& session) {  // their levels are found again at the next request
         if (session.is_obeyed) return;
         session.is_eventual = false;
@@ -531,13 +273,11 @@ void Server::apply_settings() {
     clients.evict_clients();
 }
 
-Status Server::apply_tier_settings() {
-    if (!tier && settings.tier.mode != TierMode::off && !sentinel)
-        tier = std::make_unique<Tier>(
-            keyspace, settings, clock, random, poller, lazy_free, loading, [this] { return evictor.used_bytes(); },
-            [this] { return clients.memory_bytes(); });
-    loads_keys = loads_keys || tier;
-    return tier ? tier->apply_settings() : Status{};
+std::uint64_t Server::uncounted_bytes() const {
+    const std::uint64_t buffers = stream_buffer_bytes(*this) + clients.oversized_bytes() +
+                                  clients.largest_reply_bytes() + (cluster ? cluster->transfers().buffer_bytes() : 0);
+    return buffers + keyspace.views.extra_bytes() + keyspace.changes.memory_bytes() +
+           uncounted_script_bytes(*scripting) + services.uncounted_bytes();
 }
 
 Status Server::rename_commands() {
@@ -561,11 +301,7 @@ void Server::reset_statistics() {
     stats.reset();
     tracer->reset_counters();
     keyspace.counters = {};
-    exporter->reset_counters();
-    search->reset_counters();
-    if (Namespaces* const namespaces = keyspace.namespaces()) namespaces->reset_counters();
-    if (tier) tier->reset_counters();
-    if (stores) stores->reset_counters();
+    services.reset_counters();
     keyspace.views.forced_reads = 0;
     keyspace.expiry_lag.reset();
     lazy_free.reset_freed();
@@ -573,7 +309,6 @@ void Server::reset_statistics() {
     memory_limit.reset_exceeded();
     replicator.node().replicas().reset_figures();
     if (cluster) cluster->use().reset();
-    if (fanout) fanout->reset_counters();
     registry.each([](Command& command) { command.stats = {}; });
 }
 

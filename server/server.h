@@ -30,11 +30,13 @@
 #include "server/clients/acceptor.h"
 #include "server/clients/client_set.h"
 #include "server/cluster/dependencies.h"
+#include "server/core/core_services.h"
 #include "server/core/debug_switches.h"
 #include "server/core/key_gate.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
 #include "server/core/scheduler.h"
+#include "server/core/service.h"
 #include "server/core/settings_comparison.h"
 #include "server/core/waiters.h"
 #include "server/loop.h"
@@ -138,7 +140,6 @@ struct Server {
     CallLogs call_logs;
     LatencyMonitor latency;
     std::unique_ptr<RequestTracer> tracer;  // never null
-    std::unique_ptr<otlp::Exporter> exporter;  // never null
     HotKeys hot_keys;
     HotKeySampler hot_key_sampler;
     Pause pause;
@@ -149,6 +150,7 @@ struct Server {
     TlsContext tls;
     Dialer dialer;
     Scheduler scheduler;
+    Services services;
     Background background;
     LazyFree lazy_free;
     Effects effects;
@@ -172,6 +174,8 @@ struct Server {
     bool loads_keys = false;                // there is a tier, a backing store or a site group
     bool shares_keys = false;               // there is a site group
     Loading loading;
+    const CoreServices core;
+    std::unique_ptr<otlp::Exporter> exporter;  // never null
     Reclaimer reclaimer;
     std::unique_ptr<NamespaceLimits> namespace_limits;  // null without namespaces
     NamespaceLevels namespace_levels{keyspace};
@@ -184,6 +188,7 @@ struct Server {
     ScriptHost script_host;
     std::unique_ptr<script::Scripting> scripting;
     std::unique_ptr<CommandFamilies> families;
+    std::vector<std::unique_ptr<Service>> features;
     acl::Users users;  // below the families: it has to know all commands
     acl::AccessLog access_log;
     const acl::Access access;
@@ -229,8 +234,9 @@ struct Server {
     // Updates all that is derived from the settings, at startup and after every change. It is cheap, repeatable, and
     // cannot fail. What can fail or is costly has a hook (setting_hooks.h).
     void apply_settings();
-    // The hook of the tier, which it creates when it is first needed.
-    Status apply_tier_settings();
+
+    // The part of the used memory that does not count for `maxmemory`, because it is bounded or about to be freed.
+    [[nodiscard]] std::uint64_t uncounted_bytes() const;
 
     // Takes over facts.renames; the error says which line of the configuration cannot be done, as Redis words it.
     Status rename_commands();

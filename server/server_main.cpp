@@ -27,6 +27,7 @@
 #include "protocol/base/memory_use.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
+#include "server/features.h"
 #include "server/http/metrics_port.h"
 #include "server/info/crash_state.h"
 #include "server/metrics/cycle_clock.h"
@@ -159,7 +160,7 @@ int serve(Config& config, ProcessFacts facts) {
     if (const Status opened = server.metrics_port->listen(); !opened) return fail_logged(opened.error().text());
     if (const Status ready = server.sentinel ? Status{} : server.file_encryption->start(); !ready)
         return fail_logged(ready.error().text());
-    if (const Status opened = server.apply_tier_settings(); !opened) return fail_logged(opened.error().text());
+    if (const Status opened = configure_tier(server); !opened) return fail_logged(opened.error().text());
     SettingHooks hooks{server};
     log_notice("Server initialized");
     if (!server.sentinel) {

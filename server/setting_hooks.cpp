@@ -19,6 +19,7 @@
 #include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
 #include "server/cluster/cluster_node.h"
+#include "server/features.h"
 #include "server/http/metrics_port.h"
 #include "server/namespaces/namespace_settings.h"
 #include "server/net/listener.h"
@@ -176,7 +177,7 @@ Status SettingHooks::run_hook(Hook hook) {
         case Hook::metrics_port: return server.metrics_port->listen();
         case Hook::exporter: return server.exporter->configure();
         case Hook::keys: return server.file_encryption->prepare_keys();
-        case Hook::tier: return server.apply_tier_settings();
+        case Hook::tier: return configure_tier(server);
         case Hook::aof: return switch_aof(server);
         case Hook::voters: return server.replicator.look_at_voters();
     }

@@ -3,46 +3,23 @@
 
 #include <algorithm>
 
-#include "conf/settings/observation.h"
-#include "conf/settings/process.h"
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/used_memory.h"
 #include "server/cluster/cluster_node.h"
-#include "server/fanout/fanout_service.h"
 #include "server/http/metrics_port.h"
-#include "server/namespaces/namespace_limits.h"
-#include "server/otlp/exporter.h"
 #include "server/process/crash_report.h"
-#include "server/replication/stranded_clients.h"
-#include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
 #include "server/server.h"
-#include "server/sites/site_service.h"
 #include "server/storage/file_encryption.h"
-#include "server/stores/backing_stores.h"
-#include "server/tier/tier.h"
 
 namespace keel {
 
 namespace {
 
-// The admission checks then refuse the requests that were waiting for memory.
-void wake_refused_writers(Server& server) {
-    if (server.memory_limit.anyone_waits() && server.tier->refuses_writers())
-        server.reclaimer.wake_all(server.memory_limit);
-}
-
-void work_on_indexes(Server& server) {
-    server.search->work();
-    if (!server.search->has_work()) server.sliced_replies.wake_waiting();
-}
-
-// Backing stores can be added at any time. They share the tasks of other features, which costs least without them.
-void schedule_stores_and_pause_end(Server& server) {
+void schedule_pause_end(Server& server) {
     server.scheduler.add_settle(
         [&server] {
-            if (server.stores) server.stores->settle();
-            if (server.pause.active() && server.pause.expire(server.clock.wall_ms()))
+            if (server.pause.until_ms() != 0 && server.pause.expire(server.clock.wall_ms()))
                 server.clients.wake_all(Parked::paused);
         },
         [&server](std::int64_t now_us) {
@@ -52,26 +29,20 @@ void schedule_stores_and_pause_end(Server& server) {
         });
 }
 
-void schedule_cluster_tasks(Scheduler& scheduler, ClusterNode& node, FanoutService& fanout) {
-    scheduler.add_settle(
-        [&node, &fanout] {
-            node.work();
-            fanout.work();
-        },
-        [&node, &fanout](std::int64_t now_us) {
-            return std::min({node.next_tick_us(), node.transfers().next_work_us(now_us), fanout.next_work_us()});
-        });
-    scheduler.add_periodic([&fanout] { fanout.cron(); });
-}
-
 // Timeouts come after every condition that may end a wait in the same iteration.
 void schedule_settle_tasks(Server& server) {
     constexpr std::int64_t kFailoverPollUs = 5000;
     Scheduler& scheduler = server.scheduler;
-    schedule_stores_and_pause_end(server);
     if (SentinelNode* const node = server.sentinel.get())
         scheduler.add_settle([node] { node->work(); }, [node](std::int64_t) { return node->next_tick_us(); });
-    if (server.cluster) schedule_cluster_tasks(server.scheduler, *server.cluster, *server.fanout);
+    if (ClusterNode* const node = server.cluster.get()) {
+        scheduler.add_settle([node] { node->work(); },
+                             [node](std::int64_t now_us) {
+                                 return std::min(node->next_tick_us(), node->transfers().next_work_us(now_us));
+                             });
+    }
+    scheduler.add_settle([&server] { server.services.settle(); });
+    schedule_pause_end(server);  // after the services, which do not count a pause against their timeouts
     scheduler.add_settle([&server] { server.migrations.settle(); },
                          [&server](std::int64_t) { return server.migrations.next_look_us(); });
     scheduler.add_settle(
@@ -88,10 +59,7 @@ void schedule_settle_tasks(Server& server) {
             server.waiters.expire_timeouts();
         },
         [&server](std::int64_t) { return std::min(server.blocking.next_look_us(), server.waiters.next_timeout_us()); });
-    scheduler.add_settle([&server] {
-        server.snapshots.settle();
-        if (server.tier) server.tier->settle();
-    });
+    scheduler.add_settle([&server] { server.snapshots.settle(); });
     scheduler.add_settle([&server] { server.tracking.broadcast(); });
     scheduler.add_settle(
         [&server] {
@@ -127,31 +95,8 @@ void schedule_background_tasks(Server& server) {
     Reclaimer& reclaimer = server.reclaimer;
     scheduler.add_background([&reclaimer] { return reclaimer.expire(); },
                              [&reclaimer](std::int64_t now_us) { return reclaimer.next_expiry_us(now_us); });
-    // One task with the tier, backing stores, namespaces, sites and search, which then cost nothing if unused.
-    // Cooling precedes eviction.
-    scheduler.add_background(
-        [&server] {
-            bool has_changed = server.stores && server.stores->work();
-            if (server.namespace_limits && server.namespace_limits->work()) has_changed = true;
-            if (server.sites->has_work() && server.sites->work()) has_changed = true;
-            if (server.tier) {
-                server.tier->work();
-                server.key_gate.work();
-                wake_refused_writers(server);
-            }
-            has_changed = server.reclaimer.evict(server.memory_limit) || has_changed;
-            if (server.search->has_work()) work_on_indexes(server);
-            return has_changed;
-        },
-        [&server](std::int64_t now_us) {
-            std::int64_t next_us = server.memory_limit.next_work_us(now_us);
-            if (server.namespace_limits) next_us = std::min(next_us, server.namespace_limits->next_work_us(now_us));
-            if (server.stores) next_us = std::min(next_us, server.stores->next_work_us(now_us));
-            if (server.search->has_work()) next_us = std::min(next_us, server.search->next_work_us(now_us));
-            if (server.sites->has_work()) next_us = std::min(next_us, server.sites->next_work_us(now_us));
-            if (!server.tier) return next_us;
-            return server.key_gate.has_work() ? now_us : std::min(next_us, server.tier->next_work_us(now_us));
-        });
+    scheduler.add_background([&server] { return server.services.work(); },
+                             [&server](std::int64_t now_us) { return server.services.next_work_us(now_us); });
     scheduler.add_background(
         [&server] {
             server.compaction.work(server.memory_limit.is_evicting());
@@ -184,6 +129,24 @@ void sample_statistics(Stats& stats, const Clock& clock) {
     stats.cycles_rate.sample(now_us, stats.loop.cycles);
 }
 
+void schedule_periodic_data_tasks(Server& server) {
+    Scheduler& scheduler = server.scheduler;
+    scheduler.add_periodic([&server] {
+        if (server.loading.active()) return;
+        server.snapshots.cron();
+        server.append_log.cron();
+        server.file_encryption->cron();
+        server.compaction.look();
+    });
+    scheduler.add_periodic([&server] { server.replicator.cron(); });
+    scheduler.add_periodic([&server] { server.failover.cron(); });
+    scheduler.add_periodic([&server] { server.verification.cron(); });
+    scheduler.add_periodic([&server] { server.settings_exchange.cron(); });
+    scheduler.add_periodic([&server] { server.discovery.cron(); });
+    scheduler.add_periodic([&server] { server.shutdown.cron(); });
+    scheduler.add_periodic([&server] { server.migrations.cron(); });
+}
+
 void schedule_periodic_tasks(Server& server) {
     Scheduler& scheduler = server.scheduler;
     scheduler.add_periodic([&server] { server.keyspace.set_now(server.clock.wall_ms()); });
@@ -203,7 +166,6 @@ void schedule_periodic_tasks(Server& server) {
     scheduler.add_periodic([&server] {
         server.tls.cron(server.settings.tls, server.keyspace.now());
         server.metrics_port->refresh();
-        server.exporter->cron(server.clock.steady_us());
     });
     scheduler.add_periodic([&server] {
         if (!server.hot_key_sampler.is_running()) return;
@@ -211,27 +173,8 @@ void schedule_periodic_tasks(Server& server) {
         server.call_recorder.update_thresholds();
     });
     scheduler.add_periodic([&server] { server.audit.update_refusal(); });
-    if (server.sentinel) return;
-    scheduler.add_periodic([&server] {
-        if (server.stores) server.stores->gate().drop_unused();
-        if (server.tier) server.tier->cron();
-        if (server.loading.active()) return;
-        server.snapshots.cron();
-        server.append_log.cron();
-        server.file_encryption->cron();
-        server.compaction.look();
-        if (server.sites->is_active()) server.sites->sample_growth();
-    });
-    scheduler.add_periodic([&server] { server.replicator.cron(); });
-    scheduler.add_periodic([&server] { server.failover.cron(); });
-    scheduler.add_periodic([&server] { server.verification.cron(); });
-    scheduler.add_periodic([&server] { server.settings_exchange.cron(); });
-    scheduler.add_periodic([&server] { server.discovery.cron(); });
-    scheduler.add_periodic([stranded = StrandedClients{server.replication_deps,
-                                                       server.clients.held_replies()}]() mutable { stranded.cron(); });
-    scheduler.add_periodic([&server] { server.shutdown.cron(); });
-    scheduler.add_periodic([&server] { server.migrations.cron(); });
-    scheduler.add_periodic([&server] { server.search->cron(); });
+    if (!server.sentinel) schedule_periodic_data_tasks(server);
+    scheduler.add_periodic([&server] { server.services.cron(); });
 }
 
 }  // namespace

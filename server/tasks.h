@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The list of the event loop's tasks, in their order (server/core/scheduler.h).
+// The list of the event loop's tasks, in their order (server/core/scheduler.h). Features are not named here: they are
+// services (server/core/service.h).
 #pragma once
 
 namespace keel {

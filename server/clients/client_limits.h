@@ -68,6 +68,7 @@ class ClientLimits {
     [[nodiscard]] bool must_delay_large_argument(Connection& connection, std::size_t bytes);
     void set_large_argument_bytes(Connection& connection, std::size_t bytes);
     [[nodiscard]] OversizedRequests& oversized() { return oversized_; }
+    [[nodiscard]] const OversizedRequests& oversized() const { return oversized_; }
 
     // ---- Output ----
 

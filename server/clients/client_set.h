@@ -111,6 +111,7 @@ class ClientSet final : public Sessions {
     void evict_clients() { limits_.evict_clients(); }
     [[nodiscard]] std::size_t memory_bytes() const { return limits_.memory_bytes(); }
     [[nodiscard]] OversizedRequests& oversized() { return limits_.oversized(); }
+    [[nodiscard]] std::uint64_t oversized_bytes() const { return limits_.oversized().bytes(); }
     [[nodiscard]] std::size_t largest_reply_bytes() const { return limits_.largest_reply().bytes(); }
     [[nodiscard]] std::size_t recent_max_input() const { return limits_.recent_max_input(); }
     [[nodiscard]] std::size_t recent_max_output() const { return limits_.recent_max_output(); }

@@ -5,37 +5,22 @@
 
 #include <memory>
 
-#include "conf/settings_view.h"
-#include "protocol/base/clock.h"
 #include "server/core/backed_slots.h"
+#include "server/core/core_services.h"
 
 namespace keel {
 
 class AppendLog;
-class AuditLog;
 class Blocking;
 class ClusterNode;
-class CommandStream;
-class Config;
 class ConfiguredSource;
-class Dialer;
-class Effects;
 class Evictor;
-class Executor;
-class Keyspace;
-class Loading;
 class MigrationQuorum;
 class Migrations;
-class Pause;
-class Poller;
 class PubSub;
-class Random;
-class Registry;
 class Replicator;
-class Sessions;
 class SettingsComparison;
 class SettingsExchange;
-class Waiters;
 namespace cluster {
 class MigrationLedger;
 }
@@ -43,36 +28,20 @@ namespace script {
 struct Scripting;
 }
 
-// All references are borrowed, and outlive their users. `cluster` is null in the other modes.
-struct ClusterDependencies {
-    Config& config;
-    const SettingsView& settings;
-    const Clock& clock;
-    Random& random;
-    Poller& poller;
-    Dialer& dialer;
-    Keyspace& keyspace;
-    Effects& effects;
-    Sessions& clients;
-    Pause& pause;
-    Executor& executor;
-    Waiters& waiters;
-    Loading& loading;
+// `cluster` is null in the other modes.
+struct ClusterDependencies : CoreServices {
     Blocking& blocking;
     PubSub& pubsub;
     script::Scripting& scripting;
-    CommandStream& stream;
     const Migrations& migrations;
     Replicator& replicator;
     const Evictor& evictor;
-    const Registry& registry;
     ConfiguredSource& source;
     AppendLog& append_log;
     MigrationQuorum& quorum;
     cluster::MigrationLedger& ledger;
     SettingsComparison& settings_comparison;
     SettingsExchange& settings_exchange;
-    const AuditLog& audit;
     const std::unique_ptr<ClusterNode>& cluster;
     BackedSlots* const& stores;  // null without backing stores
 };

@@ -11,7 +11,6 @@
 
 namespace keel {
 
-class LazyFree;
 class Session;
 struct Call;
 namespace acl {
@@ -20,10 +19,10 @@ class Users;
 
 struct FanoutDependencies : ClusterDependencies {
     const acl::Users& users;
-    LazyFree& lazy_free;
     std::function<Session&(int socket)> adopt_client;
     std::function<void(std::uint64_t session_id)> wake_command;  // see SlicedOutput::is_sleeping
     std::function<Status(Session&, const Call&)> check_permissions;
+    std::function<std::size_t()> largest_reply_bytes;
 };
 
 }  // namespace keel

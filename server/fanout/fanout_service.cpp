@@ -70,6 +70,12 @@ void FanoutService::cron() {
     for (const auto& [id, running] : rounds_) deps_.wake_command(running.session_id);
 }
 
+// The largest reply, which the server does not count either, may be one of these.
+std::uint64_t FanoutService::uncounted_bytes() const {
+    const std::size_t unsent = sessions_.unsent_bytes();
+    return unsent == 0 ? 0 : unsent - std::min(unsent, deps_.largest_reply_bytes());
+}
+
 void FanoutService::report(MetricSink& out) const {
     out.field("cluster_fanout_requests", counters_.rounds);
     out.field("cluster_fanout_retries", counters_.retries);

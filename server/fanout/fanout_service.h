@@ -10,7 +10,7 @@
 #include <memory>
 #include <vector>
 
-#include "server/core/scheduler.h"
+#include "server/core/service.h"
 #include "server/fanout/round.h"
 #include "server/fanout/shard_sessions.h"
 
@@ -18,9 +18,9 @@ namespace keel {
 
 class MetricSink;
 
-class FanoutService final : public Shards {
+class FanoutService final : public Shards, public Service {
   public:
-    explicit FanoutService(FanoutDependencies deps) : deps_(std::move(deps)) {}
+    explicit FanoutService(FanoutDependencies deps) : Service(deps.services), deps_(std::move(deps)) {}
 
     Status coordinate_within(Context& cx, FanoutLimit limit, Body body) override;
     Status run_everywhere(Context& cx) override;
@@ -33,17 +33,22 @@ class FanoutService final : public Shards {
     [[nodiscard]] std::shared_ptr<Round> start(Requester requester, FanoutRequest request,
                                                std::uint64_t session_id = 0);
 
-    // In each event-loop iteration.
-    void work() {
+    [[nodiscard]] ShardSessions& sessions() { return sessions_; }
+    void report(MetricSink& out) const;
+
+    // ---- Service
+
+    void settle() override {
         if (links_.has_work() || !rounds_.empty()) [[unlikely]]
             run();
     }
-    [[nodiscard]] std::int64_t next_work_us() const { return links_.has_work() ? 0 : next_tick_us_; }
-    void cron();
-
-    [[nodiscard]] ShardSessions& sessions() { return sessions_; }
-    void report(MetricSink& out) const;
-    void reset_counters() { counters_ = {}; }
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t /*now_us*/) const override {
+        return links_.has_work() ? 0 : next_tick_us_;
+    }
+    void cron() override;
+    void on_disconnect(Session& session) override { sessions_.on_close(session); }
+    void reset_counters() override { counters_ = {}; }
+    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
 
   private:
     using RoundId = std::uint64_t;

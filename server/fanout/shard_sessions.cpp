@@ -141,7 +141,7 @@ void ShardSessions::on_close(const Session& session) {
     if (links_.erase(session.id) != 0) std::erase(replying_, &session);
 }
 
-std::size_t ShardSessions::count_unsent_bytes() {
+std::size_t ShardSessions::count_unsent_bytes() const {
     std::erase_if(replying_, [this](const Session* one) { return one->rights == idle_user_ && one->output.empty(); });
     std::size_t bytes = 0;
     for (const Session* const session : replying_) bytes += session->output.memory_bytes();

@@ -29,6 +29,8 @@ double MemoryReport::rss_overhead() const { return ratio(resident, allocator.res
 MemoryReport memory_report(const Server& server) {
     MemoryReport out;
     out.used = used_memory();
+    out.uncounted = server.uncounted_bytes();
+    out.counted = server.evictor.used_bytes();
     out.peak = std::max(server.stats.peak_memory, out.used);
     out.startup = server.facts.memory_at_start;
     out.resident = resident_bytes();
@@ -54,7 +56,6 @@ MemoryReport memory_report(const Server& server) {
     if (server.cluster) out.cluster_links = server.cluster->links().memory_bytes();
     const SiteReport site = site_report(server);
     out.site_journal = site.memory_bytes + site.history_bytes;
-    out.site_uncounted = site.uncounted_bytes;
     out.overhead = out.startup + out.clients_normal + out.clients_replica + out.log + out.backlog + out.stored_stream +
                    out.cluster_links + out.site_journal + out.read_views + server.keyspace.ages.reuse.memory_bytes();
     out.overhead -= std::min(sliced_bytes, out.read_views);

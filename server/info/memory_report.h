@@ -31,7 +31,8 @@ struct MemoryReport {
     std::uint64_t backlog = 0;        // the replication stream, for all replicas
     std::uint64_t cluster_links = 0;
     std::uint64_t site_journal = 0;
-    std::uint64_t site_uncounted = 0;
+    std::uint64_t uncounted = 0;  // for maxmemory
+    std::uint64_t counted = 0;
     std::uint64_t stored_stream = 0;  // of the primary, to be applied when the snapshot is loaded
     std::uint64_t read_views = 0;  // a forkless snapshot, and deleted data that it or a sliced command still reads
     std::uint64_t eval_scripts = 0;   // their interpreter and their sources

@@ -7,10 +7,8 @@
 #include "server/info/info.h"
 #include "server/info/memory_report.h"
 #include "server/info/sections.h"
-#include "server/otlp/exporter.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
-#include "server/tier/tier.h"
 
 namespace keel::info {
 
@@ -65,16 +63,14 @@ void write_scripts(const script::Scripting& scripting, MetricSink& out) {
     out.size("used_memory_scripts", sources + codes);
 }
 
-void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, std::uint64_t other_bytes, MetricSink& out) {
-    out.field("mem_not_counted_for_evict", report.log + report.backlog + report.stored_stream + report.read_views +
-                                               other_bytes + report.site_uncounted);
+void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, MetricSink& out) {
     out.field("mem_replication_backlog", report.backlog);
     out.field("mem_total_replication_buffers", report.backlog);
     out.field("mem_replica_full_sync_buffer", report.stored_stream);
     out.field("mem_cluster_links", report.cluster_links);
     out.field("mem_cluster_slot_export", export_bytes);
     out.field("mem_cluster_slot_import", 0);
-    // Buffers of atomic slot migration, which keel does not have.
+    // Redis' names for the same buffers. An import applies its commands as they arrive.
     out.field("mem_cluster_slot_migration_output_buffer", export_bytes);
     out.field("mem_cluster_slot_migration_input_buffer", 0);
     out.field("mem_cluster_slot_migration_input_buffer_peak", 0);
@@ -103,9 +99,9 @@ void memory(const Server& server, MetricSink& out) {
     out.size("maxmemory", server.settings.memory.max_bytes);
     out.field("maxmemory_policy", eviction_policy_name(server));
     write_ratios(report, out);
-    const std::uint64_t other_bytes = (server.tier ? server.tier->buffer_bytes() : 0) + server.exporter->queue_bytes() +
-                                      server.clients.largest_reply_bytes();
-    write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0, other_bytes, out);
+    out.field("mem_not_counted_for_evict", report.uncounted);
+    out.field("mem_counted_for_evict", report.counted);
+    write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0, out);
     out.field("mem_clients_slaves", report.clients_replica);
     out.field("mem_clients_normal", report.clients_normal);
     write_referenced_output(server.clients, out);

@@ -49,7 +49,6 @@ SiteReport site_report(const Server& server) {
     report.has_spill_error = !service.spill().last_error().empty();
     report.unstable_keys = site->history().key_count();
     report.history_bytes = site->history().memory_bytes();
-    report.uncounted_bytes = server.sites->uncounted_bytes();
     report.full_in_s = service.seconds_until_full().value_or(-1);
     report.stable_age_ms = std::max<std::int64_t>(server.clock.wall_ms() - sites::ms_of(group.stable()), 0);
     report.conflicts = site->conflicts().total();

@@ -34,8 +34,7 @@ struct SiteReport {
     std::uint64_t disk_bytes = 0;
     std::uint64_t unstable_keys = 0;
     std::uint64_t history_bytes = 0;
-    std::uint64_t uncounted_bytes = 0;  // for maxmemory
-    std::int64_t full_in_s = -1;        // 0: writes get SITEFULL. -1: the journal is not growing
+    std::int64_t full_in_s = -1;  // 0: writes get SITEFULL. -1: the journal is not growing
     std::int64_t stable_age_ms = 0;
     std::uint64_t conflicts = 0;
     bool has_spill_error = false;

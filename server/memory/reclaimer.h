@@ -10,12 +10,13 @@
 
 #include <cstdint>
 
-#include "conf/settings_view.h"
 #include "datatypes/keyspace/evict.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "server/core/core_services.h"
 #include "server/core/executor.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
+#include "server/core/service.h"
 #include "server/memory/compaction.h"
 #include "server/memory/limit.h"
 #include "server/metrics/latency_monitor.h"
@@ -25,23 +26,14 @@
 
 namespace keel {
 
-class Reclaimer {
+class Reclaimer final : public Service {
   public:
-    struct Dependencies {
-        const SettingsView& settings;
-        const Clock& clock;
-        Stats& stats;
+    struct Dependencies : CoreServices {
         LatencyMonitor& latency;
-        Keyspace& keyspace;
         MemoryLimit& memory_limit;
         Compaction& compaction;
-        Sessions& clients;
-        Executor& executor;
-        const Pause& pause;
-        const Loading& loading;
-        const Role& role;
     };
-    explicit Reclaimer(const Dependencies& deps) : deps_(deps) {}
+    explicit Reclaimer(const Dependencies& deps) : Service(deps.services, Order::eviction), deps_(deps) {}
 
     // Evicts for a command that needs memory.
     Room make_room(const Call* call = nullptr) {
@@ -53,6 +45,12 @@ class Reclaimer {
     void wake_all(MemoryLimit& limit);
     // Whether the server's state allows eviction.
     [[nodiscard]] bool may_evict() const;
+
+    // Eviction for the server's limit.
+    bool work() override { return evict(deps_.memory_limit); }
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override {
+        return deps_.memory_limit.next_work_us(now_us);
+    }
 
     // Background tasks (server/core/scheduler.h): each runs one slice, and returns false if it had nothing to do.
     bool evict(MemoryLimit& limit);

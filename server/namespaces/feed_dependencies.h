@@ -5,25 +5,11 @@
 
 #include <functional>
 
-#include "conf/settings_view.h"
+#include "server/core/core_services.h"
 
 namespace keel {
 
-class Clock;
-class CommandStream;
-class Effects;
-class Keyspace;
-class Loading;
-struct Role;
-
-struct FeedDependencies {
-    const SettingsView& settings;
-    const Clock& clock;
-    Keyspace& keyspace;
-    Effects& effects;
-    const Role& role;
-    const Loading& loading;
-    CommandStream& stream;
+struct FeedDependencies : CoreServices {
     std::function<bool(unsigned slot)> owns_slot;  // this node or its primary; only in cluster mode
     std::function<bool()> is_far_over_maxmemory;
 };

@@ -53,18 +53,19 @@ std::vector<const Namespace*> full_destinations(const Database& db, const Footpr
 
 }  // namespace
 
-NamespaceLimits::NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer, Executor& executor,
-                                 MakeCooling make_cooling, const SettingsView& settings, const Clock& clock)
-    : keyspace_(keyspace),
-      namespaces_(*keyspace.namespaces()),
+NamespaceLimits::NamespaceLimits(const CoreServices& core, Evictor& server_evictor, Reclaimer& reclaimer,
+                                 MakeCooling make_cooling)
+    : Service(core.services, Order::namespaces),
+      keyspace_(core.keyspace),
+      namespaces_(*core.keyspace.namespaces()),
       server_evictor_(server_evictor),
       reclaimer_(reclaimer),
-      executor_(executor),
-      settings_(settings),
-      clock_(clock) {
+      executor_(core.executor),
+      settings_(core.settings),
+      clock_(core.clock) {
     std::vector<Evictor*> evictors;
     for (const auto& space : namespaces_.named()) {
-        Limit& limit = *(all_[space.get()] = std::make_unique<Limit>(*space, server_evictor, clock));
+        Limit& limit = *(all_[space.get()] = std::make_unique<Limit>(*space, server_evictor, clock_));
         limit.cooling = make_cooling(*space);
         if (space->has_candidate_index()) evictors.push_back(&limit.evictor);
         if (space->settings().max_bytes != 0) limited_.push_back(&limit);
@@ -184,6 +185,8 @@ Status NamespaceLimits::admit_from_script(const Session& session, Footprint& foo
 }
 
 // ---- Background
+
+void NamespaceLimits::reset_counters() { namespaces_.reset_counters(); }
 
 bool NamespaceLimits::work() {
     if (namespaces_.is_scanning()) namespaces_.scan(clock_, kNamespaceSliceUs);

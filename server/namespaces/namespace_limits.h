@@ -21,20 +21,20 @@
 #include "conf/settings_view.h"
 #include "datatypes/keyspace/evict.h"
 #include "server/core/footprint.h"
+#include "server/core/service.h"
 #include "server/memory/limit.h"
 #include "server/memory/limit_cooling.h"
 #include "server/memory/reclaimer.h"
 
 namespace keel {
 
-class NamespaceLimits {
+class NamespaceLimits final : public Service {
   public:
     using MakeCooling = absl::FunctionRef<std::unique_ptr<LimitCooling>(const Namespace&)>;
 
     // For the namespaces that the keyspace has now: create another one after they change.
-    NamespaceLimits(Keyspace& keyspace, Evictor& server_evictor, Reclaimer& reclaimer, Executor& executor,
-                    MakeCooling make_cooling, const SettingsView& settings, const Clock& clock);
-    ~NamespaceLimits();
+    NamespaceLimits(const CoreServices& core, Evictor& server_evictor, Reclaimer& reclaimer, MakeCooling make_cooling);
+    ~NamespaceLimits() override;
     NamespaceLimits(const NamespaceLimits&) = delete;
     NamespaceLimits& operator=(const NamespaceLimits&) = delete;
 
@@ -48,9 +48,10 @@ class NamespaceLimits {
     // Whether the tier would take its values when it has no key to evict.
     [[nodiscard]] bool can_cool(const Namespace& space) const;
 
-    // A background task (server/core/scheduler.h), which also runs the namespaces' scan.
-    bool work();
-    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+    // It also runs the namespaces' scan.
+    bool work() override;
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
+    void reset_counters() override;
 
   private:
     struct Limit {

@@ -57,8 +57,14 @@ std::uint64_t secret_seed() {
 
 }  // namespace
 
-Exporter::Exporter(const SettingsView& settings, RequestTracer& tracer, std::string run_id)
-    : settings_(settings), tracer_(tracer), run_id_(std::move(run_id)) {}
+Exporter::Exporter(const CoreServices& core, RequestTracer& tracer, std::string run_id)
+    : Service(core.services),
+      settings_(core.settings),
+      clock_(core.clock),
+      tracer_(tracer),
+      run_id_(std::move(run_id)) {
+    set_enabled(false);
+}
 
 Exporter::~Exporter() { tracer_.set_sink(nullptr); }
 
@@ -80,6 +86,7 @@ Status Exporter::start() {
     auto sender = std::make_unique<BatchSender>(secret_seed());
     if (!sender->started()) return sender->started();
     sender_ = std::move(sender);
+    set_enabled(true);
     encoder_ = std::make_unique<SpanEncoder>(secret_seed());
     return {};
 }
@@ -90,9 +97,10 @@ void Exporter::submit_job(const JobSpan& job) {
     if (!collector_.empty()) sender_->add(encoder_->encode(job));
 }
 
-void Exporter::cron(std::int64_t now_us) {
+void Exporter::cron() {
     constexpr std::int64_t kRepeatUs = 60'000'000;
     if (collector_.empty()) return;
+    const std::int64_t now_us = clock_.steady_us();
     if (const std::string message = sender_->take_message(); !message.empty() && now_us >= next_warning_us_) {
         log_warning("Exporting traces to {}: {}. Check the collector and the otlp settings", collector_, message);
         next_warning_us_ = now_us + kRepeatUs;
@@ -109,7 +117,7 @@ void Exporter::flush() {
 
 bool Exporter::is_failing() const { return sender_ && sender_->state().is_failing; }
 
-std::uint64_t Exporter::queue_bytes() const { return sender_ ? sender_->state().queue_bytes.load() : 0; }
+std::uint64_t Exporter::uncounted_bytes() const { return sender_ ? sender_->state().queue_bytes.load() : 0; }
 
 void Exporter::report(MetricSink& out) const {
     const BatchSender::State unused;

@@ -7,8 +7,9 @@
 #include <memory>
 #include <string>
 
-#include "conf/settings_view.h"
 #include "protocol/base/result.h"
+#include "server/core/core_services.h"
+#include "server/core/service.h"
 #include "server/metrics/request_trace.h"
 
 namespace keel {
@@ -22,10 +23,10 @@ class BatchSender;
 class SpanEncoder;
 struct JobSpan;
 
-class Exporter final : public TraceSink {
+class Exporter final : public TraceSink, public Service {
   public:
-    Exporter(const SettingsView& settings, RequestTracer& tracer, std::string run_id);
-    ~Exporter();
+    Exporter(const CoreServices& core, RequestTracer& tracer, std::string run_id);
+    ~Exporter() override;
 
     // Applies the settings. After an error, the previous ones stay in use.
     Status configure();
@@ -34,20 +35,21 @@ class Exporter final : public TraceSink {
     void submit_job(const JobSpan& job);
 
     // Logs failures, at most once per minute.
-    void cron(std::int64_t now_us);
+    void cron() override;
     // At shutdown. Takes at most 200 ms.
     void flush();
 
     [[nodiscard]] bool is_failing() const;
-    // Does not count for maxmemory, so that a dead collector evicts no keys.
-    [[nodiscard]] std::uint64_t queue_bytes() const;
+    // The queue, so that a dead collector evicts no keys.
+    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
     void report(MetricSink& out) const;
-    void reset_counters();
+    void reset_counters() override;
 
   private:
     Status start();
 
     const SettingsView& settings_;
+    const Clock& clock_;
     RequestTracer& tracer_;
     const std::string run_id_;
     std::string collector_;  // host and port; empty while export is off

@@ -85,7 +85,7 @@ void FullSync::begin_loading(const Status& readable) {
     KEEL_DCHECK(deps_.replicator.applier().queue().empty());  // invariant 2 of StreamApplier
     log_notice("MASTER <-> REPLICA sync: Flushing old data");
     had_data_ = deps_.role.has_data && has_data();
-    deps_.role.has_data = false;
+    deps_.writable_role.has_data = false;
     const Status begun = deps_.snapshots.begin_loading(receiver_.path());
     announce_new_data();
     if (!begun) return loaded(begun);
@@ -119,13 +119,13 @@ void FullSync::loaded(const Status& status) {
         receiver_.discard();
         deps_.keyspace.clear(true);  // a part of the data is worse than none
         static_cast<void>(deps_.scripting.libraries.flush());
-        KEEL_DCHECK(!has_data());          // invariant 2
-        deps_.role.has_data = !had_data_;  // who had nothing is where it was
+        KEEL_DCHECK(!has_data());                   // invariant 2
+        deps_.writable_role.has_data = !had_data_;  // who had nothing is where it was
         announce_new_data();
         return node_.on_loaded(status, 0);
     }
     receiver_.release();
-    deps_.role.has_data = true;
+    deps_.writable_role.has_data = true;
     local_expiry_.clear();  // of keys that went with the old data
     announce_new_data();
     // An AOF that is switched off, but still open, must not receive the stream of the new data.

@@ -38,7 +38,7 @@
 namespace keel {
 
 Replicator::Replicator(const ReplicationDependencies& deps)
-    : role_(deps.role), parts_(std::make_unique<Parts>(*this, deps)) {}
+    : role_(deps.writable_role), parts_(std::make_unique<Parts>(*this, deps)) {}
 
 Replicator::~Replicator() = default;
 

@@ -41,12 +41,12 @@ void StrandedClients::expire_unsynced_replies() {
         return;
     }
     const std::int64_t waited_ms = (deps_.clock.steady_us() - stopped_us_) / 1000;
-    if (waited_ms < deps_.settings.replication.consistency_timeout_ms || !held_.holds_replies()) return;
+    if (waited_ms < deps_.settings.replication.consistency_timeout_ms || !deps_.held_replies.holds_replies()) return;
     log_warning(
         "The AOF is not synced {} ms after this server stopped serving as primary: disconnecting the clients that wait "
         "for it. Check the disk",
         waited_ms);
-    held_.refuse_held(kNotSyncedAsPrimary);
+    deps_.held_replies.refuse_held(kNotSyncedAsPrimary);
 }
 
 }  // namespace keel

@@ -12,23 +12,24 @@
 
 #include <cstdint>
 
+#include "server/core/service.h"
+
 namespace keel {
 
-class HeldReplies;
 struct ReplicationDependencies;
 
-class StrandedClients {
+class StrandedClients final : public Service {
   public:
-    StrandedClients(const ReplicationDependencies& deps, HeldReplies& held) : deps_(deps), held_(held) {}
+    StrandedClients(Services& services, const ReplicationDependencies& deps) : Service(services), deps_(deps) {
+        set_enabled(false);  // it has only periodic work
+    }
 
-    // Several times a second.
-    void cron();
+    void cron() override;
 
   private:
     void expire_unsynced_replies();
 
     const ReplicationDependencies& deps_;
-    HeldReplies& held_;
     bool was_serving_ = false;
     std::uint64_t aof_end_ = 0;  // when this server stopped serving; 0: no reply waits for it
     std::int64_t stopped_us_ = 0;

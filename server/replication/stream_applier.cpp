@@ -63,10 +63,10 @@ Applier::Outcome StreamApplier::apply_now(ArgumentList& words, std::span<const R
     // The AOF and replicas of this server get the stream's own bytes.
     const bool heard = deps_.effects.heard();
     deps_.effects.set_heard(false);
-    deps_.role.is_applying = true;
+    deps_.writable_role.is_applying = true;
     deps_.keyspace.is_replica = false;
     Outcome outcome = CommandApplier::apply(words, batch);
-    deps_.role.is_applying = false;
+    deps_.writable_role.is_applying = false;
     deps_.keyspace.is_replica = true;
     deps_.effects.set_heard(heard);
     if (!outcome.status && deps_.settings.replication.propagation_error != Replication::PropagationError::ignore) {

@@ -18,7 +18,6 @@
 #include "server/core/scheduler.h"
 #include "server/memory/limit.h"
 #include "server/metrics/metric_sink.h"
-#include "server/replication/dependencies.h"
 #include "server/replication/replicator.h"
 #include "server/search/definition_sync.h"
 #include "server/session/pause.h"
@@ -29,12 +28,12 @@
 
 namespace keel {
 
-SearchService::SearchService(const ReplicationDependencies& deps, LazyFree& lazy_free, const MemoryLimit& limit)
-    : deps_(deps),
-      limit_(limit),
-      catalog_(std::make_unique<search::Catalog>(deps.keyspace, lazy_free)),
-      shared_(std::make_unique<search::SharedDefinitions>(deps.keyspace)),
-      pacer_(deps.clock, deps.settings.debug.slice_delay_us) {
+SearchService::SearchService(Dependencies deps)
+    : Service(deps.services, Order::search),
+      deps_(std::move(deps)),
+      catalog_(std::make_unique<search::Catalog>(deps_.keyspace, deps_.lazy_free)),
+      shared_(std::make_unique<search::SharedDefinitions>(deps_.keyspace)),
+      pacer_(deps_.clock, deps_.settings.debug.slice_delay_us) {
     catalog_->memory_state = [this] { return memory_state(); };
     catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
     catalog_->cursors.watch_reply = [](const Context& cx) {
@@ -49,8 +48,7 @@ void SearchService::join_cluster(const ClusterDependencies& deps, FanoutService&
     sync_ = std::make_unique<DefinitionSync>(deps, fanout, *shared_);
 }
 
-bool SearchService::has_work() const { return catalog_->has_work(); }
-std::size_t SearchService::uncounted_bytes() const { return catalog_->uncounted_bytes(); }
+std::uint64_t SearchService::uncounted_bytes() const { return catalog_->uncounted_bytes(); }
 std::size_t SearchService::unsupported_count() const { return catalog_->unsupported().all().size(); }
 void SearchService::reset_counters() { catalog_->counters = {}; }
 
@@ -76,31 +74,35 @@ void SearchService::report(MetricSink& out) const {
 search::MemoryState SearchService::memory_state() const {
     // Eviction stops at the limit. Without a margin, a build would pause after each document.
     constexpr std::uint64_t kMarginBytes = std::uint64_t{128} * 1024;
-    const Evictor& evictor = limit_.evictor();
+    const Evictor& evictor = deps_.memory_limit.evictor();
     if (!evictor.over_limit() || (deps_.role.is_replica && deps_.settings.replication.ignore_maxmemory))
         return search::MemoryState::available;
     if (has_eviction_failed_) return search::MemoryState::exhausted;
     return evictor.excess_bytes() < kMarginBytes ? search::MemoryState::available : search::MemoryState::being_freed;
 }
 
-void SearchService::work() {
-    if (deps_.loading.active()) return;
-    const Evictor& evictor = limit_.evictor();
+bool SearchService::work() {
+    if (!catalog_->has_work() || deps_.loading.active()) return false;
+    const Evictor& evictor = deps_.memory_limit.evictor();
     const bool is_eviction_paused =
         evictor.may_evict() && (deps_.pause.active() || deps_.keyspace.views.is_buffer_full);
-    has_eviction_failed_ = evictor.over_limit() && limit_.exceeded() && !limit_.is_evicting() && !is_eviction_paused &&
-                           !evictor.waits_for_background();
+    has_eviction_failed_ = evictor.over_limit() && deps_.memory_limit.exceeded() && !deps_.memory_limit.is_evicting() &&
+                           !is_eviction_paused && !evictor.waits_for_background();
     pacer_.run([this] {
         const search::Progress progress = catalog_->step();
         is_waiting_ = progress == search::Progress::waiting;
         return progress == search::Progress::working;
     });
-    if (!has_work()) has_eviction_failed_ = false;
+    if (!catalog_->has_work()) {
+        has_eviction_failed_ = false;
+        deps_.wake_queries();
+    }
+    return false;
 }
 
 std::int64_t SearchService::next_work_us(std::int64_t now_us) const {
     constexpr std::int64_t kPollUs = 1000;
-    if (deps_.loading.active()) return kNeverUs;
+    if (!catalog_->has_work() || deps_.loading.active()) return kNeverUs;
     if (!is_waiting_) return pacer_.next_us();
     return has_eviction_failed_ ? kNeverUs : now_us + kPollUs;  // requests and periodic tasks also wake the loop
 }

@@ -12,20 +12,25 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
 #include "protocol/base/slice_pacer.h"
+#include "server/core/core_services.h"
+#include "server/core/service.h"
 
 namespace keel {
 
+class AppendLog;
 class DefinitionSync;
 class FanoutService;
-class LazyFree;
 class MemoryLimit;
 class MetricSink;
+class Migrations;
+class Replicator;
+class Snapshots;
 struct ClusterDependencies;
-struct ReplicationDependencies;
 
 namespace search {
 class Catalog;
@@ -34,25 +39,34 @@ class SharedDefinitions;
 enum class MemoryState : std::uint8_t;
 }  // namespace search
 
-class SearchService {
+class SearchService final : public Service {
   public:
-    SearchService(const ReplicationDependencies& deps, LazyFree& lazy_free, const MemoryLimit& limit);
-    ~SearchService();
+    struct Dependencies : CoreServices {
+        const Replicator& replicator;
+        const AppendLog& append_log;
+        const Snapshots& snapshots;
+        const Migrations& migrations;
+        const MemoryLimit& memory_limit;
+        std::function<void()> wake_queries;  // those that wait for an index
+    };
+
+    explicit SearchService(Dependencies deps);
+    ~SearchService() override;
 
     // At startup, in cluster mode.
     void join_cluster(const ClusterDependencies& deps, FanoutService& fanout);
 
-    [[nodiscard]] bool has_work() const;
-    [[nodiscard]] std::size_t uncounted_bytes() const;
     [[nodiscard]] std::size_t unsupported_count() const;
     // For INFO search.
     void report(MetricSink& out) const;
-    void reset_counters();
 
-    // These two require has_work(). Call work() right after the slice of eviction.
-    void work();
-    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
-    void cron();
+    // ---- Service
+
+    bool work() override;
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
+    void cron() override;
+    void reset_counters() override;
+    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
 
   private:
     [[nodiscard]] search::MemoryState memory_state() const;
@@ -61,8 +75,7 @@ class SearchService {
     void drop_if_idle(search::Index& index);
     void warn_of_replicas();
 
-    const ReplicationDependencies& deps_;
-    const MemoryLimit& limit_;
+    const Dependencies deps_;
     const std::unique_ptr<search::Catalog> catalog_;
     const std::unique_ptr<search::SharedDefinitions> shared_;
     std::unique_ptr<DefinitionSync> sync_;  // null outside cluster mode

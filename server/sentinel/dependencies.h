@@ -5,28 +5,15 @@
 
 #include <memory>
 
-#include "conf/settings_view.h"
-#include "protocol/base/clock.h"
+#include "server/core/core_services.h"
 
 namespace keel {
 
-class Config;
-class Dialer;
-class Poller;
 class PubSub;
-class Random;
 class SentinelNode;
-class Waiters;
 
-// All references are borrowed, and outlive their users. `sentinel` is null in the other modes.
-struct SentinelDependencies {
-    Config& config;
-    const SettingsView& settings;
-    const Clock& clock;
-    Random& random;
-    Poller& poller;
-    Dialer& dialer;
-    Waiters& waiters;
+// `sentinel` is null in the other modes.
+struct SentinelDependencies : CoreServices {
     PubSub& pubsub;
     const std::unique_ptr<SentinelNode>& sentinel;
 };

@@ -6,20 +6,26 @@
 #include <functional>
 
 #include "protocol/base/result.h"
-#include "server/replication/dependencies.h"
+#include "server/core/core_services.h"
 
 namespace keel {
 
 struct Call;
 struct Context;
+class AppendLog;
 class ForklessSource;
-class LazyFree;
 class MemoryLimit;
+class Migrations;
+class Replicator;
+class SnapshotSource;
 
 namespace sites {
 
-struct Dependencies : ReplicationDependencies {
-    LazyFree& lazy_free;
+struct Dependencies : CoreServices {
+    AppendLog& append_log;
+    Replicator& replicator;
+    const Migrations& migrations;
+    SnapshotSource& source;
     MemoryLimit& memory_limit;
     ForklessSource& forkless;
     const Context& context;                                    // of the dispatcher, to be copied

@@ -12,10 +12,12 @@
 namespace keel {
 
 SiteService::SiteService(sites::Dependencies deps)
-    : deps_(std::move(deps)),
+    : Service(deps.services, Order::sites),
+      deps_(std::move(deps)),
       site_(
           deps_,
           [this] {
+              set_enabled(true);
               end_links("the data of the server was replaced");
               if (tasks_) tasks_->cancel_all("the state of the site was replaced");
               deps_.waiters.cancel_all(WaitReason::sites, Error{"UNBLOCKED the state of the site was replaced"});
@@ -25,7 +27,9 @@ SiteService::SiteService(sites::Dependencies deps)
       rules_(deps_.context.registry),
       data_(deps_),
       recorder_(deps_, site_, rules_),
-      guard_(deps_, site_, rules_, *spill_, recorder_) {}
+      guard_(deps_, site_, rules_, *spill_, recorder_) {
+    set_enabled(false);
+}
 
 SiteService::~SiteService() = default;
 
@@ -72,7 +76,9 @@ std::optional<std::int64_t> SiteService::seconds_until_full() const {
                                           : std::max(until_journal, until_history);
 }
 
-void SiteService::sample_growth() {
+void SiteService::cron() {
+    set_enabled(is_active() || tasks_ != nullptr || stalls_.is_active());
+    if (!is_active() || deps_.loading.active()) return;
     const std::int64_t now_us = deps_.clock.steady_us();
     journal_growth_.sample(now_us, site_->journal().bytes());
     history_growth_.sample(now_us, site_->history().memory_bytes());
@@ -92,6 +98,7 @@ std::uint64_t SiteService::uncounted_bytes() const {
 
 sites::SiteTasks& SiteService::tasks() {
     if (!tasks_) tasks_ = std::make_unique<sites::SiteTasks>(deps_);
+    set_enabled(true);
     return *tasks_;
 }
 

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 
+#include "server/core/service.h"
 #include "server/sites/growth_forecast.h"
 #include "server/sites/local_site.h"
 #include "server/sites/site_links.h"
@@ -21,10 +22,10 @@ namespace sites {
 class SiteTasks;
 }
 
-class SiteService {
+class SiteService final : public Service {
   public:
     explicit SiteService(sites::Dependencies deps);
-    ~SiteService();
+    ~SiteService() override;
 
     [[nodiscard]] const sites::Dependencies& deps() const { return deps_; }
     [[nodiscard]] sites::LocalSite& site() { return site_; }
@@ -42,18 +43,17 @@ class SiteService {
     [[nodiscard]] sites::PeerStatus status_of(const sites::Member& member) const;
     // Until writes to shared keys get SITEFULL: 0 if they do. Nothing unless a limit is being approached.
     [[nodiscard]] std::optional<std::int64_t> seconds_until_full() const;
-    // A periodic task, for that estimate.
-    void sample_growth();
-    // Memory that is about to be freed, so no key is evicted for it: buffers, records on their way to disk, and while all
-    // sites keep up, the journal and the history.
-    [[nodiscard]] std::uint64_t uncounted_bytes() const;
-
     [[nodiscard]] bool is_active() const { return site_.get() != nullptr; }
-    // False if the next two need not be called.
-    [[nodiscard]] bool has_work() const { return is_active() || tasks_ != nullptr || stalls_.is_active(); }
-    // A background task of the Scheduler.
-    bool work();
-    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+
+    // ---- Service. It is enabled in a group, and while a command such as SITE JOIN has a task.
+
+    bool work() override;
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
+    // Samples the growth for seconds_until_full().
+    void cron() override;
+    // Memory that is about to be freed: buffers, records on their way to disk, and while all sites keep up, the journal and
+    // the history.
+    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
 
     // Of the last SITE JOIN, if the sponsor may have admitted it without a reply; otherwise 0.
     sites::SiteId unanswered_join_id = 0;

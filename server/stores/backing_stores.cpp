@@ -33,7 +33,8 @@ bool has_keys_in_slots(const Database& db, const SlotFilter& slots) {
 }  // namespace
 
 BackingStores::BackingStores(stores::Dependencies dependencies)
-    : deps(std::move(dependencies)),
+    : Service(dependencies.services, Order::stores),
+      deps(std::move(dependencies)),
       slots_(deps),
       gate_(deps, stores_),
       guard_(deps, stores_, gate_),
@@ -170,7 +171,7 @@ std::int64_t BackingStores::next_work_us(std::int64_t now_us) const {
     return std::max(next_us, now_us);
 }
 
-void BackingStores::on_disconnect(const Session& session) {
+void BackingStores::on_disconnect(Session& session) {
     for (stores::Store& store : stores_) {
         if (store.connectors.erase(session.id) == 0) continue;
         store.columns.withdraw(session.id);

@@ -5,12 +5,13 @@
 
 #include "datatypes/keyspace/evict.h"
 #include "server/core/backed_slots.h"
+#include "server/core/service.h"
 #include "server/stores/command_guard.h"
 #include "server/stores/slot_drains.h"
 
 namespace keel {
 
-class BackingStores final : public BackedSlots, public CachedRows {
+class BackingStores final : public BackedSlots, public CachedRows, public Service {
   public:
     explicit BackingStores(stores::Dependencies dependencies);
 
@@ -20,7 +21,7 @@ class BackingStores final : public BackedSlots, public CachedRows {
     // Fails if a store that the settings no longer have is still needed.
     [[nodiscard]] Status check_removals();
     // Adds, changes and removes stores. Requires that both checks pass, and that no request but CONFIG SET runs.
-    void apply_settings();
+    void apply_settings() override;
     // For replicas (lifetimes.h).
     [[nodiscard]] std::optional<profile::Setting> published_lifetimes() const;
 
@@ -40,17 +41,17 @@ class BackingStores final : public BackedSlots, public CachedRows {
     }
     [[nodiscard]] std::shared_ptr<const KeyLoad> take_commit() { return guard_.take_commit(); }
 
-    // ---- Tasks of the Scheduler
+    void log_unsaved_keys() const;
+
+    // ---- Service
 
     // Timeouts; gives jobs to waiting connectors, and resumes clients.
-    void settle();
-    // Returns true if it may have changed data.
-    bool work();
-    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
-
-    void on_disconnect(const Session& session);
-    void log_unsaved_keys() const;
-    void reset_counters();
+    void settle() override;
+    bool work() override;
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
+    void cron() override { gate().drop_unused(); }
+    void on_disconnect(Session& session) override;
+    void reset_counters() override;
 
     // ---- BackedSlots
 

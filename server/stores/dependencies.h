@@ -5,9 +5,9 @@
 
 #include <functional>
 
-#include "conf/settings_view.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "server/core/core_services.h"
 #include "server/core/loading.h"
 #include "server/core/role.h"
 #include "server/core/waiters.h"
@@ -15,8 +15,6 @@
 
 namespace keel {
 class AppendLog;
-class AuditLog;
-class CommandStream;
 class MigrationQuorum;
 class Replicator;
 namespace cluster {
@@ -29,25 +27,10 @@ class Exporter;
 
 namespace keel::stores {
 
-struct Dependencies {
-    const SettingsView& settings;
-    const Clock& clock;
-    Random& random;
-    Keyspace& keyspace;
-    Effects& effects;
-    Sessions& clients;
-    Waiters& waiters;
-    Executor& executor;
-    const Role& role;
-    const Loading& loading;
-    const Pause& pause;
-    LazyFree& lazy_free;
-    HeldReplies& held_replies;
-    CommandStream& stream;
+struct Dependencies : CoreServices {
     AppendLog& append_log;
     Replicator& replicator;
     MigrationQuorum& quorum;
-    AuditLog& audit;
     otlp::Exporter& exporter;
     const std::string& primary_profile;  // the settings of this replica's primary; empty if they are unknown
     cluster::ThisNode* cluster;          // null in the other modes

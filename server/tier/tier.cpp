@@ -9,8 +9,10 @@
 #include "datatypes/keyspace/unfreed_bytes.h"
 #include "persistence/tier/value_image.h"
 #include "protocol/base/check.h"
+#include "server/core/key_gate.h"
 #include "server/core/loading.h"
 #include "server/core/scheduler.h"
+#include "server/memory/reclaimer.h"
 #include "server/net/poller.h"
 #include "server/session/session.h"
 
@@ -31,16 +33,12 @@ bool is_replay_or_import(const Caller& caller) {
 }
 }  // namespace
 
-Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
-           LazyFree& lazy_free, const Loading& loading, std::function<std::uint64_t()> used_bytes,
-           std::function<std::uint64_t()> client_bytes)
-    : poller_(poller),
-      loading_(loading),
-      used_bytes_(std::move(used_bytes)),
-      client_bytes_(std::move(client_bytes)),
-      shared_{keyspace, settings, clock, random,
+Tier::Tier(Dependencies deps)
+    : Service(deps.services, Order::tier),
+      deps_(std::move(deps)),
+      shared_{deps_.keyspace, deps_.settings, deps_.clock, deps_.random,
               [this] {
-                  if (!has_completions_.exchange(true)) poller_.post([] {});
+                  if (!has_completions_.exchange(true)) deps_.poller.post([] {});
                   shared_.job_signal.notify();
               }},
       decompressor_(shared_.storage->dictionaries),
@@ -48,9 +46,9 @@ Tier::Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock,
           shared_, segments_, [this](tier::PendingValue value) { disk_->writer.add(std::move(value)); },
           [this] { return is_on() && is_over_a_limit(); }),
       walk_(shared_, cooler_),
-      large_loads_(shared_, lazy_free),
+      large_loads_(shared_, deps_.lazy_free),
       lender_(shared_, large_loads_, [this] { return pressure(); }) {
-    keyspace.cold_store = this;
+    deps_.keyspace.cold_store = this;
 }
 
 Tier::~Tier() {
@@ -72,7 +70,7 @@ Status Tier::check_settings(const SettingsView& settings) {
     return {};
 }
 
-Status Tier::apply_settings() {
+Status Tier::configure() {
     KEEL_TRY(Status{cooler_.thread().started()});
     file().allows_io_uring = shared_.settings.network.io_uring;
     file().timeout_ms = shared_.settings.tier.timeout_ms;
@@ -93,7 +91,7 @@ Status Tier::open_disk() {
     tier::DiskLog& disk = disk_.emplace(shared_, segments_);
     Status started = disk.writer.thread().started();
     if (started) started = disk.compactor.thread().started();
-    if (started && disk.reads.descriptor() != -1) poller_.add_wakeup(disk.reads.descriptor());
+    if (started && disk.reads.descriptor() != -1) deps_.poller.add_wakeup(disk.reads.descriptor());
     if (!started) disk_.reset();
     return started;
 }
@@ -103,6 +101,8 @@ bool Tier::is_on() const {
     const TierMode mode = shared_.settings.tier.mode;
     return shared_.settings.memory.max_bytes != 0 && (mode == TierMode::compress || (mode == TierMode::disk && disk_));
 }
+
+std::uint64_t Tier::used_bytes() const { return deps_.memory_limit.evictor().used_bytes(); }
 
 // ---- Reading
 
@@ -166,7 +166,7 @@ tier::Pressure Tier::pressure() const {
     const bool uses_disk = disk_ && shared_.settings.tier.mode == TierMode::disk;
     tier::Pressure now{
         .max_bytes = signed_bytes(shared_.settings.memory.max_bytes),
-        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes_(), unfreed_bytes)) - spared_bytes_,
+        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes(), unfreed_bytes)) - spared_bytes_,
         .cold_bytes = static_cast<std::int64_t>(static_cast<double>(usage.keys()) * cooler_.bytes_per_key()),
         .pending_bytes = signed_bytes(uses_disk ? pending_bytes() : cooler_.pending_bytes()),
         .hot_percent = has_loaded_ ? 0 : shared_.settings.tier.hot_percent};
@@ -187,10 +187,10 @@ tier::Pressure Tier::pressure() const {
 bool Tier::is_making_room() const {
     if (!is_on()) return false;
     const tier::Pressure now = pressure();
-    return now.used_bytes <= now.max_bytes || now.is_making_room() || (has_loaded_ && !loading_.active());
+    return now.used_bytes <= now.max_bytes || now.is_making_room() || (has_loaded_ && !deps_.loading.active());
 }
 
-bool Tier::must_writers_wait() const { return used_bytes_() > shared_.settings.memory.max_bytes && is_making_room(); }
+bool Tier::must_writers_wait() const { return used_bytes() > shared_.settings.memory.max_bytes && is_making_room(); }
 
 bool Tier::is_writing_overdue() const {
     return disk_ && (disk_->writer.is_overdue() || (disk_->writer.lacks_space() && disk_->compactor.is_overdue()));
@@ -220,7 +220,7 @@ void Tier::check_timeouts() {
 cold::DiskEviction Tier::disk_eviction() const {
     const tier::Pressure now = pressure();
     const std::int64_t excess = now.used_bytes - now.max_bytes;
-    if (excess > now.headroom() && signed_bytes(client_bytes_()) >= std::max(excess, now.max_bytes / 4))
+    if (excess > now.headroom() && signed_bytes(deps_.client_bytes()) >= std::max(excess, now.max_bytes / 4))
         return cold::DiskEviction::never;
     const bool takes_values = shared_.settings.tier.mode == TierMode::disk && !now.is_disk_failing;
     // Entries alone: with tier-mode compress, cold_bytes includes blobs.
@@ -229,10 +229,14 @@ cold::DiskEviction Tier::disk_eviction() const {
     return takes_values || entries_fill_memory ? cold::DiskEviction::by_policy : cold::DiskEviction::in_proportion;
 }
 
-void Tier::work() {
-    if (has_loaded_ && !loading_.active()) [[unlikely]]
+bool Tier::work() {
+    if (has_loaded_ && !deps_.loading.active()) [[unlikely]]
         finish_loading();
     cool();
+    deps_.key_gate.work();
+    // The admission checks then refuse the requests that were waiting for memory.
+    if (deps_.memory_limit.anyone_waits() && refuses_writers()) deps_.reclaimer.wake_all(deps_.memory_limit);
+    return false;
 }
 
 void Tier::cool() {
@@ -295,7 +299,8 @@ bool Tier::has_used_memory_changed(std::int64_t used_bytes) const {
 }
 
 std::int64_t Tier::next_work_us(std::int64_t now_us) const {
-    if (is_cooling_ || has_progressed_ || cooler_.large().has_steps() || (has_loaded_ && !loading_.active()) ||
+    if (is_cooling_ || has_progressed_ || deps_.key_gate.has_work() || cooler_.large().has_steps() ||
+        (has_loaded_ && !deps_.loading.active()) ||
         (disk_ && (disk_->compactor.has_work() || disk_->reads.has_unsubmitted())))
         return now_us;
     const bool awaits_space = disk_ && disk_->writer.lacks_space() && !disk_->compactor.is_log_full();
@@ -315,7 +320,7 @@ void Tier::cron() {
 // little worse in its new order.
 void Tier::make_room_now() {
     ++shared_.load_steps;
-    has_loaded_ = has_loaded_ || loading_.active();
+    has_loaded_ = has_loaded_ || deps_.loading.active();
     segments_.set_loading(has_loaded_);
     make_room();
 }
@@ -330,7 +335,7 @@ void Tier::finish_loading() {
 }
 
 Tier::Intake Tier::intake() const {
-    if (!is_on() || loading_.active()) return {};
+    if (!is_on() || deps_.loading.active()) return {};
     const tier::Pressure now = pressure();
     return {.is_open = !now.is_disk_blocked() && now.disk_free_bytes > now.batch_bytes() - now.pending_bytes,
             .is_overdue = shared_.settings.tier.mode == TierMode::disk && is_writing_overdue(),
@@ -340,7 +345,7 @@ Tier::Intake Tier::intake() const {
 
 bool Tier::is_over_a_limit() const {
     const Namespaces* const namespaces = shared_.keyspace.namespaces();
-    return used_bytes_() > shared_.settings.memory.max_bytes ||
+    return used_bytes() > shared_.settings.memory.max_bytes ||
            (namespaces != nullptr && std::ranges::any_of(namespaces->named(), &Namespace::is_over_limit));
 }
 
@@ -453,7 +458,7 @@ std::uint64_t Tier::spare_bytes() const {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(bytes, 0));
 }
 
-std::uint64_t Tier::buffer_bytes() const {
+std::uint64_t Tier::uncounted_bytes() const {
     const std::uint64_t shared = cold::usage.buffer_bytes;
     if (!disk_) return shared;
     return shared + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();

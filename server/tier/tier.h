@@ -14,30 +14,38 @@
 #include <string>
 #include <vector>
 
+#include "server/core/core_services.h"
+#include "server/core/service.h"
 #include "server/tier/disk_log.h"
 #include "server/tier/value_lender.h"
 #include "server/tier/victim_walk.h"
 
 namespace keel {
 
-class Loading;
-class Poller;
+class KeyGate;
+class MemoryLimit;
+class Reclaimer;
 
 inline constexpr ErrorText kTierWriteTimeout{
     "OOM used memory is above 'maxmemory', and the tier's disk has not responded within tier-timeout"};
 
-class Tier final : public cold::Store {
+class Tier final : public cold::Store, public Service {
   public:
-    // `used_bytes` returns the memory that counts against maxmemory, and `client_bytes` that of client buffers.
-    Tier(Keyspace& keyspace, const SettingsView& settings, const Clock& clock, Random& random, Poller& poller,
-         LazyFree& lazy_free, const Loading& loading, std::function<std::uint64_t()> used_bytes,
-         std::function<std::uint64_t()> client_bytes);
-    ~Tier();
+    struct Dependencies : CoreServices {
+        KeyGate& key_gate;
+        Reclaimer& reclaimer;
+        MemoryLimit& memory_limit;
+        std::function<std::uint64_t()> client_bytes;  // the memory of client buffers
+    };
+
+    explicit Tier(Dependencies deps);
+    ~Tier() override;
     Tier(const Tier&) = delete;
     Tier& operator=(const Tier&) = delete;
 
     static Status check_settings(const SettingsView& settings);
-    Status apply_settings();
+    // The hook of its settings. It opens the file, and restarts the search for values.
+    Status configure();
 
     // In place of Command::run().
     Status run(Context& cx, const Call& call);
@@ -62,12 +70,14 @@ class Tier final : public cold::Store {
         return walk_.cool_namespace(space, pass, wanted_bytes, pending_bytes() != 0);
     }
 
-    // ---- Tasks of the Scheduler
+    // ---- Service
 
-    void settle();
-    void work();
-    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
-    void cron();
+    void settle() override;
+    bool work() override;
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
+    void cron() override;
+    void reset_counters() override { shared_.counters = {}; }
+    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
 
     // ---- cold::Store
 
@@ -86,8 +96,6 @@ class Tier final : public cold::Store {
 
     // ---- Administration
 
-    // Bounded, and not counted against maxmemory.
-    [[nodiscard]] std::uint64_t buffer_bytes() const;
     struct Figures {
         tier::Counters counters{};
         tier::Limit limit = tier::Limit::nothing;
@@ -99,11 +107,11 @@ class Tier final : public cold::Store {
         Bytes read_method = "none";
     };
     [[nodiscard]] Figures figures() const;
-    void reset_counters() { shared_.counters = {}; }
     [[nodiscard]] tier::LogFile& file() const { return shared_.storage->file; }
 
   private:
     [[nodiscard]] bool is_on() const;
+    [[nodiscard]] std::uint64_t used_bytes() const;
     [[nodiscard]] tier::Pressure pressure() const;
     [[nodiscard]] std::uint64_t pending_bytes() const;
     [[nodiscard]] bool do_keys_fill_memory() const;
@@ -123,10 +131,7 @@ class Tier final : public cold::Store {
     void cool_named_keys();
     void cool_all_keys();
 
-    Poller& poller_;
-    const Loading& loading_;
-    std::function<std::uint64_t()> used_bytes_;
-    std::function<std::uint64_t()> client_bytes_;
+    const Dependencies deps_;
     std::atomic<bool> has_completions_ = false;
     tier::Shared shared_;
     tier::Decompressor decompressor_;

@@ -99,7 +99,10 @@ Status check_free_memory(Peer& peer, double incoming_bytes) {
     KEEL_TRY(const client::InfoFields info, peer.info());
     const Bytes limit_name = info.number("maxmemory") > 0 ? "maxmemory" : "total_system_memory";
     const double limit = info.number(limit_name);
-    const double free = limit - (info.number("used_memory") - info.number("mem_not_counted_for_evict"));
+    // Redis, Valkey and version 0.2.0 have only the difference.
+    const double used = std::max(info.number("mem_counted_for_evict"),
+                                 info.number("used_memory") - info.number("mem_not_counted_for_evict"));
+    const double free = limit - used;
     const double needed = incoming_bytes * kMemoryMargin;
     if (limit == 0 || needed == 0 || needed <= free) return {};
     KEEL_TRY(const bool evicts, evicts_for_imports(peer, info));

@@ -78,11 +78,15 @@ inline constexpr Metric kMemory[] = {
     gauge("mem_total_replication_buffers", "redis_mem_total_replication_buffers_bytes"),
     describe("The replication stream that a replica buffers during a full resync"),
     gauge("mem_replica_full_sync_buffer", "keel_mem_replica_full_sync_buffer_bytes"),
-    describe("The sum of the AOF buffer, the backlog, the full resync buffer, the buffer of a forkless snapshot, "
-             "the buffers of the tier, deleted data that a snapshot or a sliced command still reads, "
-             "the buffers of site links, the site journal while all sites keep up, "
-             "and the scratch space and unfinished replies of sliced commands"),
+    describe(
+        "The part of used_memory for which no key is evicted: the buffers of the AOF, replication, snapshots, slot "
+        "migration, the tier, sites and traces; the scratch space and replies of sliced commands, and deleted data "
+        "that they still read; the largest unsent reply; and Lua's memory above 1 MiB"),
     gauge("mem_not_counted_for_evict", "redis_mem_not_counted_for_eviction_bytes"),
+    describe(
+        "The memory that is compared with maxmemory: used_memory less mem_not_counted_for_evict, plus fragmentation "
+        "that only eviction can free"),
+    gauge("mem_counted_for_evict", "keel_mem_counted_for_eviction_bytes"),
     describe("Buffers of the cluster bus"),
     gauge("mem_cluster_links", "redis_mem_cluster_links_bytes"),
     describe("The Lua interpreter for EVAL"),

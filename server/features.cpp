@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/features.h"
+
+#include <algorithm>
+
+#include "conf/settings/memory.h"
+#include "server/cluster/cluster_node.h"
+#include "server/core/cold_keys.h"
+#include "server/fanout/fanout_service.h"
+#include "server/namespaces/change_feeds.h"
+#include "server/namespaces/namespace_limits.h"
+#include "server/net/tls_channel.h"
+#include "server/replication/stranded_clients.h"
+#include "server/search/search_service.h"
+#include "server/server.h"
+#include "server/sites/site_service.h"
+#include "server/stores/backing_stores.h"
+#include "server/tier/namespace_cooling.h"
+#include "server/tier/tier.h"
+
+namespace keel {
+
+std::vector<std::unique_ptr<Service>> make_features(Server& server) {
+    std::vector<std::unique_ptr<Service>> features;
+    if (server.facts.sentinel) return features;
+    features.push_back(std::make_unique<StrandedClients>(server.services, server.replication_deps));
+    return features;
+}
+
+namespace {
+
+void update_loads_keys(Server& server) {
+    server.shares_keys = server.keyspace.shared.any();
+    server.loads_keys = server.tier || (server.stores && !server.settings.stores.all.empty()) || server.shares_keys;
+    auto& on_fetch = server.dispatcher.prefetcher().on_fetch;
+    on_fetch = nullptr;
+    if (server.shares_keys) on_fetch = [&server](auto calls) { server.sites->recorder().prefetch(calls); };
+}
+
+void create_stores(Server& server) {
+    const auto admit_write = [&server] { return server.dispatcher.admit_own_write(); };
+    cluster::ThisNode* const node = server.cluster ? &server.cluster->rules() : nullptr;
+    server.stores = std::make_unique<BackingStores>(
+        stores::Dependencies{server.core, server.append_log, server.replicator, server.voter_quorum, *server.exporter,
+                             server.settings_exchange.primary_profile(), node, admit_write});
+    server.backed_slots = server.stores.get();
+    server.evictor.set_cached_rows(server.stores.get());
+    server.settings_comparison.publish(stores::kLifetimesSetting,
+                                       [&server] { return server.stores->published_lifetimes(); });
+}
+
+std::unique_ptr<ChangeFeeds> make_feeds(Server& server) {
+    const auto owns_slot = [&server](unsigned slot) {
+        const cluster::Nodes& nodes = server.cluster->rules().nodes();
+        return nodes.owner(slot) == &nodes.leader();
+    };
+    const auto is_far_over = [&server] {
+        return server.settings.memory.max_bytes != 0 &&
+               server.evictor.excess_bytes() > max_promotion_excess(server.settings);
+    };
+    return std::make_unique<ChangeFeeds>(FeedDependencies{server.core, owns_slot, is_far_over});
+}
+
+void apply_feed_settings(Server& server) {
+    if (std::ranges::none_of(server.settings.namespaces.all, &NamespaceSettings::has_feed)) {
+        server.after_command.set_stream(&server.stream);
+        server.removals.set_last_value_reader(nullptr);
+        return server.feeds.reset();
+    }
+    if (!server.feeds) server.feeds = make_feeds(server);
+    FeedWriter& writer = server.feeds->writer();
+    server.after_command.set_stream(&server.stream, &writer);
+    server.removals.set_last_value_reader(
+        [&writer](const Database& db, const Entry& entry) { writer.keep_last_value(db, entry); });
+    server.feeds->directory().configure();
+}
+
+void apply_namespace_settings(Server& server) {
+    if (!server.namespace_limits && server.settings.namespaces.all.empty()) return;
+    server.namespace_limits.reset();
+    server.keyspace.configure_namespaces(server.settings);
+    server.namespace_levels.update();
+    apply_feed_settings(server);
+    if (server.keyspace.namespaces() == nullptr) return;
+    const auto make_cooling = [&server](const Namespace& space) -> std::unique_ptr<LimitCooling> {
+        return std::make_unique<tier::NamespaceCooling>(server.tier, space, server.settings.tier, server.clock);
+    };
+    server.namespace_limits =
+        std::make_unique<NamespaceLimits>(server.core, server.evictor, server.reclaimer, make_cooling);
+}
+
+}  // namespace
+
+std::unique_ptr<SearchService> make_search(Server& server) {
+    return std::make_unique<SearchService>(SearchService::Dependencies{
+        server.core, server.replicator, server.append_log, server.snapshots, server.migrations, server.memory_limit,
+        [&server] { server.sliced_replies.wake_waiting(); }});
+}
+
+std::unique_ptr<SiteService> make_sites(Server& server) {
+    const auto run_handler = [&server](Context& cx, const Call& call) {
+        return server.tier ? server.tier->run(cx, call) : call.command->run(cx);
+    };
+    return std::make_unique<SiteService>(sites::Dependencies{
+        server.core, server.append_log, server.replicator, server.migrations, server.source, server.memory_limit,
+        server.source.forkless(), server.dispatcher.context(), run_handler, [&server] { update_loads_keys(server); }});
+}
+
+void set_up_fanout(Server& server) {
+    server.fanout = std::make_unique<FanoutService>(FanoutDependencies{
+        server.cluster_deps, server.users,
+        [&server](int socket) -> Session& {
+            return server.clients.adopt({socket, "shardlink:0", "shardlink:0", false, false, nullptr});
+        },
+        [&server](std::uint64_t session_id) { server.sliced_replies.wake(session_id); },
+        [&server](Session& session, const Call& call) {
+            return server.dispatcher.check_permissions(session, call, acl::Where::toplevel);
+        },
+        [&server] { return server.clients.largest_reply_bytes(); }});
+    server.dispatcher.context().shards = server.fanout.get();
+    server.search->join_cluster(server.cluster_deps, *server.fanout);
+    server.migrations.on_key_moved = [&server](Bytes key) {
+        server.cluster->departures().note(slot_of(key), server.clock.steady_us());
+    };
+}
+
+Status configure_tier(Server& server) {
+    if (!server.tier && server.settings.tier.mode != TierMode::off && !server.sentinel) {
+        server.tier = std::make_unique<Tier>(Tier::Dependencies{server.core, server.key_gate, server.reclaimer,
+                                                                server.memory_limit,
+                                                                [&server] { return server.clients.memory_bytes(); }});
+        update_loads_keys(server);
+    }
+    return server.tier ? server.tier->configure() : Status{};
+}
+
+// Namespaces come last, because their eviction depends on the stores.
+void apply_feature_settings(Server& server) {
+    if (server.sentinel) return server.services.apply_settings();
+    if (!server.stores && !server.settings.stores.all.empty()) create_stores(server);
+    server.services.apply_settings();
+    update_loads_keys(server);
+    apply_namespace_settings(server);
+}
+
+}  // namespace keel
