@@ -95,10 +95,12 @@ std::uint64_t counted_bytes(const Server& server, UntoldChanges& untold) {
 }
 
 std::unique_ptr<FileEncryption> make_file_encryption(Server& server) {
-    return std::make_unique<FileEncryption>(server.storage_deps, [&server] {
+    const auto is_receiving = [&server] {
         const repl::ReplicaLink::State state = server.replicator.node().link().state();
         return state == repl::ReplicaLink::State::receiving || state == repl::ReplicaLink::State::loading;
-    });
+    };
+    return std::make_unique<FileEncryption>(server.storage_deps, is_receiving,
+                                            StartCommand{server.facts.arguments, server.facts.start_directory});
 }
 
 }  // namespace

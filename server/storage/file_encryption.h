@@ -41,7 +41,7 @@ void note_own_snapshot(const std::string& path);
 class FileEncryption {
   public:
     // `is_receiving`: whether this replica is storing or loading a primary's snapshot.
-    FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving, StartCommand command = {});
+    FileEncryption(const StorageDependencies& deps, std::function<bool()> is_receiving, StartCommand command);
 
     // At startup, before any data file is opened.
     [[nodiscard]] Status start();

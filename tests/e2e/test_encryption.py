@@ -548,3 +548,23 @@ def test_another_key_file_needs_a_config_rewrite(saved, keys):
     assert set_key_file(server, keys(A)) == "OK" and "CONFIG REWRITE" not in server.log()
     assert set_key_file(server, keys(B, A)) == "OK"
     server.wait_log("The key file is now .*b-a.key. A restart needs it: run CONFIG REWRITE")
+
+
+@pytest.mark.parametrize("ring", [[], [A]], ids=["enabled", "moved"])
+def test_a_key_file_that_a_restart_would_not_read_is_a_problem(saved, keys, ring):
+    server = saved(keys(*ring), monitored())
+    assert set_key_file(server, keys(B, A)) == "OK"
+    wait_for_status(server, "on", B)
+    wait_for_key_file(server, "not-configured", "encryption_not_configured")
+    assert call(server, "CONFIG", "REWRITE") == "OK"
+    wait_for_key_file(server, "ok")
+    assert call(crash(server), "DBSIZE") == 5
+
+
+def test_a_rewrite_before_the_end_of_disabling_is_a_problem(saved, keys):
+    server = saved(keys(A), monitored({**NO_AOF, "save": '""'}))
+    assert [set_key_file(server, ""), call(server, "CONFIG", "REWRITE")] == ["OK", "OK"]
+    wait_for_status(server, "stale-files", A)
+    wait_for_key_file(server, "not-configured", "encryption_not_configured", "encryption_stale_files")
+    assert call(server, "SAVE") == "OK"
+    wait_for_key_file(server, "ok")
