@@ -386,7 +386,6 @@ Status Replicas::configure(Replica& replica, Bytes name, Bytes value) {
         replica.knows_levels = replica.knows_levels || equal_nocase(value, "keel-levels");
         replica.supports_verify = replica.supports_verify || equal_nocase(value, verify::kCapability);
         replica.release = std::max(replica.release, parse_release(value));
-        replica.supports_search = replica.release >= Release::v0_2;
         replica.is_redis8 = replica.is_redis8 || equal_nocase(value, "rdb-channel-repl");
         replica.fetches = replica.fetches || equal_nocase(value, "fetches");
         replica.is_dual = replica.is_dual || equal_nocase(value, "dual-channel");

@@ -102,7 +102,6 @@ struct Replica {
     bool knows_voters = false;         // capa keel-voters: reports priority 0 if it is not a voter
     bool knows_levels = false;         // capa keel-levels: fsyncs on request
     bool supports_verify = false;      // capa keel-verify1
-    bool supports_search = false;      // capa keel-search
     Release release = Release::v0_1;   // capa keel-release:N, or keel-search
     SnapshotFilter filter = SnapshotFilter::none;
     std::optional<Bytes> greeted_author;  // the author_word() of the first greeting that it was sent

@@ -7,6 +7,8 @@
 #include "datatypes/command/context.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/indexed_keys.h"
+#include "datatypes/search/migration/module_data.h"
+#include "datatypes/search/saved_definitions.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -33,6 +35,8 @@ SearchService::SearchService(Dependencies deps)
       deps_(std::move(deps)),
       catalog_(std::make_unique<search::Catalog>(deps_.keyspace, deps_.lazy_free)),
       shared_(std::make_unique<search::SharedDefinitions>(deps_.keyspace)),
+      saved_(std::make_unique<search::SavedDefinitions>(deps_.keyspace)),
+      module_data_(std::make_unique<search::ModuleData>(deps_.keyspace)),
       pacer_(deps_.clock, deps_.settings.debug.slice_delay_us) {
     catalog_->memory_state = [this] { return memory_state(); };
     catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
@@ -164,7 +168,7 @@ void SearchService::drop_if_idle(search::Index& index) {
 void SearchService::warn_of_replicas() {
     const std::vector<std::uint64_t> warned = std::exchange(warned_replicas_, {});
     for (const repl::Replica* const replica : deps_.replicator.node().replicas().all()) {
-        if (replica->supports_search || !replica->is_online() || replica->wants_only_snapshot) continue;
+        if (replica->release >= Release::v0_2 || !replica->is_online() || replica->wants_only_snapshot) continue;
         warned_replicas_.push_back(replica->session);
         if (std::ranges::count(warned, replica->session) != 0) continue;
         log_warning(

@@ -35,6 +35,8 @@ struct ClusterDependencies;
 namespace search {
 class Catalog;
 class Index;
+class ModuleData;
+class SavedDefinitions;
 class SharedDefinitions;
 enum class MemoryState : std::uint8_t;
 }  // namespace search
@@ -78,6 +80,8 @@ class SearchService final : public Service {
     const Dependencies deps_;
     const std::unique_ptr<search::Catalog> catalog_;
     const std::unique_ptr<search::SharedDefinitions> shared_;
+    const std::unique_ptr<search::SavedDefinitions> saved_;
+    const std::unique_ptr<search::ModuleData> module_data_;
     std::unique_ptr<DefinitionSync> sync_;  // null outside cluster mode
     SlicePacer pacer_;
     bool is_waiting_ = false;  // the last step could do nothing
