@@ -38,7 +38,7 @@ void update_loads_keys(Server& server) {
 }
 
 void create_stores(Server& server) {
-    const auto admit_write = [&server] { return server.dispatcher.admit_own_write(); };
+    const auto admit_write = [&server] { return server.own_writes.admit_loaded_row(); };
     cluster::ThisNode* const node = server.cluster ? &server.cluster->rules() : nullptr;
     server.stores = std::make_unique<BackingStores>(
         stores::Dependencies{server.core, server.append_log, server.replicator, server.voter_quorum, *server.exporter,
@@ -92,9 +92,9 @@ void apply_namespace_settings(Server& server) {
 }  // namespace
 
 std::unique_ptr<SearchService> make_search(Server& server) {
-    return std::make_unique<SearchService>(SearchService::Dependencies{
-        server.core, server.replicator, server.append_log, server.snapshots, server.migrations, server.memory_limit,
-        [&server] { server.sliced_replies.wake_waiting(); }});
+    return std::make_unique<SearchService>(
+        SearchService::Dependencies{server.core, server.replicator, server.snapshots, server.memory_limit,
+                                    [&server] { server.sliced_replies.wake_waiting(); }});
 }
 
 std::unique_ptr<SiteService> make_sites(Server& server) {

@@ -72,6 +72,7 @@
 #include "server/request/call_recorder.h"
 #include "server/request/consistency_gate.h"
 #include "server/request/dispatch.h"
+#include "server/request/own_write_host.h"
 #include "server/request/precomputations.h"
 #include "server/request/script_host.h"
 #include "server/request/sliced_replies.h"
@@ -175,6 +176,7 @@ struct Server {
     bool shares_keys = false;               // there is a site group
     Loading loading;
     const CoreServices core;
+    OwnWriteHost own_writes{*this};
     std::unique_ptr<otlp::Exporter> exporter;  // never null
     Reclaimer reclaimer;
     std::unique_ptr<NamespaceLimits> namespace_limits;  // null without namespaces

@@ -18,6 +18,7 @@
 #include "server/cluster/dependencies.h"
 #include "server/cluster/slot_keys.h"
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/core/waiters.h"
 #include "server/replication/replicator.h"
 #include "server/session/pause.h"
@@ -192,7 +193,7 @@ Status SlotTransfers::check_memory(std::uint64_t bytes) const {
 
 bool SlotTransfers::delete_keys(const SlotSet& slots) {
     constexpr std::int64_t kSliceUs = 250;
-    if (deps_.keyspace.views.is_buffer_full) return false;  // the keys would only move into a snapshot's buffer
+    if (!deps_.own_writes.allows(OwnWrite::slot_deletion)) return false;
     deps_.keyspace.hide_slots((hidden_ = hidden_.with(slots)).filter());
     const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
     const unsigned first = delete_slot_;
@@ -210,13 +211,11 @@ bool SlotTransfers::delete_keys(const SlotSet& slots) {
 
 // ---- Replication
 
-bool SlotTransfers::can_write() const {
-    return !deps_.replicator.follows() && !deps_.pause.active() && !deps_.loading.active();
-}
+bool SlotTransfers::can_write() const { return deps_.own_writes.allows(OwnWrite::control_record); }
 
 void SlotTransfers::append_record(Bytes text) {
+    const OwnWriteScope scope{deps_.own_writes, OwnWrite::control_record};
     deps_.effects.replicate_as(0, {"PING", std::string{rdb::kSlotMigrationPrefix}.append(text)});
-    deps_.executor.drain_effects();
 }
 
 std::uint64_t SlotTransfers::request_acks() {

@@ -22,6 +22,7 @@ class HeldReplies;
 class Keyspace;
 class LazyFree;
 class Loading;
+class OwnWrites;
 class Pause;
 class Poller;
 class Random;
@@ -55,6 +56,7 @@ struct CoreServices {
     AuditLog& audit;
     CommandStream& stream;
     Services& services;
+    OwnWrites& own_writes;
 };
 
 }  // namespace keel

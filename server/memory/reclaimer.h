@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Runs eviction and active expiry, when the server's state allows them, and propagates the keys that they remove.
-//
-// Invariant: no key is removed while clients are paused or data is loading. A replica leaves expiry to its primary, and
-// also eviction unless `replica-ignore-maxmemory` is off.
+// Runs eviction and active expiry, when the gate allows them (server/core/own_writes.h), and propagates the keys that they remove.
 //
 // Not here: which keys are evicted (datatypes/keyspace/evict.h), and which clients wait for memory (limit.h).
 #pragma once
@@ -14,14 +11,12 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "server/core/core_services.h"
 #include "server/core/executor.h"
-#include "server/core/loading.h"
-#include "server/core/role.h"
+#include "server/core/own_writes.h"
 #include "server/core/service.h"
 #include "server/memory/compaction.h"
 #include "server/memory/limit.h"
 #include "server/metrics/latency_monitor.h"
 #include "server/metrics/stats.h"
-#include "server/session/pause.h"
 #include "server/session/sessions.h"
 
 namespace keel {
@@ -43,7 +38,7 @@ class Reclaimer final : public Service {
     Room make_room(MemoryLimit& limit, bool is_oversized);
     // Lets the clients that wait for the limit pass the admission checks again.
     void wake_all(MemoryLimit& limit);
-    // Whether the server's state allows eviction.
+    // Whether the server's state allows eviction, at least once a snapshot has emptied its buffer.
     [[nodiscard]] bool may_evict() const;
 
     // Eviction for the server's limit.
@@ -58,9 +53,8 @@ class Reclaimer final : public Service {
     [[nodiscard]] std::int64_t next_expiry_us(std::int64_t now_us) const;
 
   private:
-    [[nodiscard]] bool may_expire() const;
     void wake(std::uint64_t session_id);
-    void finish_eviction(Evictor& evictor, std::uint64_t started);
+    void run_eviction(Evictor& evictor, absl::FunctionRef<void()> evict);
 
     const Dependencies deps_;
 };

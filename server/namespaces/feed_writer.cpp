@@ -14,6 +14,7 @@
 #include "protocol/base/words.h"
 #include "server/core/invalidated_event.h"
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/core/role.h"
 #include "server/namespaces/feed_growth.h"
 #include "server/session/call.h"
@@ -54,10 +55,7 @@ stream::StreamId next_event_id(const stream::Stream& feed, UnixMs now) {
 
 }  // namespace
 
-bool FeedWriter::is_active() const {
-    return !deps_.role.is_replica && !deps_.role.is_applying && !deps_.loading.active() &&
-           !deps_.settings.process.import_mode;
-}
+bool FeedWriter::is_active() const { return !deps_.role.is_applying && deps_.own_writes.allows(OwnWrite::feed_event); }
 
 const NamespaceSettings* FeedWriter::namespace_of(const Database& db, Bytes key) const {
     const NamespaceSettings* const space = namespace_with_feed(db, key);

@@ -7,6 +7,7 @@
 #include "protocol/resp/request_writer.h"
 #include "replication/node.h"
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/replication/primary_connection.h"
 #include "server/replication/replicator.h"
 #include "server/session/pause.h"
@@ -136,8 +137,7 @@ void SettingsExchange::poll_primary(const std::string& own) {
 void SettingsExchange::poll_replicas(const std::string& own) {
     repl::Replicas& connected = deps_.replicator.node().replicas();
     std::erase_if(replicas_, [&connected](const auto& entry) { return connected.find(entry.first) == nullptr; });
-    // A failover or a shutdown waits for the replicas to reach a fixed offset.
-    const bool may_append = !deps_.replicator.follows() && !deps_.pause.active() && !deps_.loading.active();
+    const bool may_append = deps_.own_writes.allows(OwnWrite::control_record);
     bool needs_record = false;
     SettingsComparison::Texts texts;
     for (auto& [session, state] : replicas_) {

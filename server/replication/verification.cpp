@@ -16,6 +16,7 @@
 #include "replication/verify/coordinator.h"
 #include "replication/verify/responder.h"
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/replication/dependencies.h"
 #include "server/replication/key_repair.h"
 #include "server/replication/primary_connection.h"
@@ -124,9 +125,8 @@ struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify
         deps.replicator.break_history();
     }
 
-    // Writes are paused so that the replicas can reach the end of the stream, which must not move meanwhile.
     [[nodiscard]] bool can_advance() const {
-        return coordinator.can_advance() && !deps.role.is_replica && !deps.loading.active() && !deps.pause.active();
+        return coordinator.can_advance() && deps.own_writes.allows(OwnWrite::control_record);
     }
 
     const ReplicationDependencies& deps;

@@ -53,8 +53,6 @@ StreamWait Admission::check_stream(Session& primary, const Call& call, int db) {
     return verdict == Verdict::wait ? request_.stream_wait : StreamWait::none;
 }
 
-Status Admission::check_own_write() { return Checks::check_own_write(server_); }
-
 Status Admission::look_up_rights(Session& session, const Call& call, acl::Where where) {
     if (!session.authenticated && !call.command->is(Flag::no_auth)) return errors::kNoAuth;
     acl::Refusal refusal{acl::Denied::command};

@@ -26,8 +26,6 @@ class Admission {
     [[nodiscard]] Status check_script(Session& client, const Call& call, int db, ScriptState& script);
     [[nodiscard]] bool may_delay_stream(const Session& primary) const;
     [[nodiscard]] StreamWait check_stream(Session& primary, const Call& call, int db);
-    // For a write of the server itself.
-    [[nodiscard]] Status check_own_write();
 
     // The full ACL check. A refusal is NOPERM, and is recorded in ACL LOG and the audit log.
     Status look_up_rights(Session& session, const Call& call, acl::Where where);

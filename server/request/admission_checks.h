@@ -8,7 +8,6 @@
 //     check<origin>(server, ...)      the verdict, if one of those two is true
 //     passes_simple(server, ...)      optional: true if check() would pass a simple command without any effect.
 //                                     An active row without it ends the simple run
-//     check_own_write(server)         optional: whether the server may cache a loaded row
 //
 // `server` is the Server, or a test's substitute with the members that the rows use.
 //
@@ -379,12 +378,6 @@ struct MaxMemory {
         server.dispatcher.wait_for_room(session);
         return Verdict::wait;
     }
-
-    static Status check_own_write(auto& server) {
-        if (server.tier && server.tier->refuses_writers()) return kTierWriteTimeout;
-        if (server.settings.memory.max_bytes == 0) return {};
-        return server.reclaimer.make_room(server.dispatcher.running()) == Room::none ? Status{errors::kOom} : Status{};
-    }
 };
 
 struct NamespaceMemory {
@@ -443,11 +436,6 @@ struct FailedPersistence {
     static bool is_active(const auto& server, const Session& /*session*/) {
         return server.snapshots.refuses_writes() || server.append_log.refusal() != nullptr;
     }
-    // A cached row needs no snapshot, but the buffer of a failing AOF would grow without limit.
-    static Status check_own_write(auto& server) {
-        const Error* const refusal = server.append_log.refusal();
-        return refusal != nullptr ? Status{Error{*refusal}} : Status{};
-    }
 
     // Snapshots fail until a key with a corrupt record is gone.
     static bool deletes_from_disk(auto& server, Request& request) {
@@ -467,7 +455,8 @@ struct FailedPersistence {
         if (kOrigin != Origin::script && server.append_log.refusal() == nullptr && deletes_from_disk(server, request))
             return Verdict::pass;
         if (server.snapshots.refuses_writes()) return request.refuse(errors::kMisconfSnapshot);
-        return request.verdict_of(check_own_write(server));
+        const Error* const refusal = server.append_log.refusal();
+        return refusal != nullptr ? request.refuse(Error{*refusal}) : Verdict::pass;
     }
 };
 
@@ -499,10 +488,6 @@ struct ReplicationRole {
         const ErrorText* const refusal =
             server.replicator.restricts() ? server.replicator.refusal_of_writes() : nullptr;
         return refusal != nullptr ? Status{*refusal} : Status{};
-    }
-    // A cached row needs no replica. But a voter without a majority must not extend its history.
-    static Status check_own_write(auto& server) {
-        return server.settings.replication.consistency_voters > 0 ? check_write(server) : Status{};
     }
     // The pause of a planned failover lets the operator or Sentinel disconnect the clients before they get an error.
     static bool waits_out_demotion(auto& server, Flag flags) {

@@ -28,9 +28,6 @@ class Table {
         return ((includes(Rows::kOrigins, kOrigin) && is_active<Rows>(server, session)) || ...);
     }
 
-    // From the last row to the first, so that nothing is evicted for a write that is refused anyway.
-    static Status check_own_write(auto& server) { return check_own_write_in<Rows...>(server); }
-
     // ---- Simple commands (Command::is_simple_call). These have no effects, and false means only: use check().
 
     // No simple command changes the result.
@@ -97,17 +94,6 @@ class Table {
     template <typename Row, Origin kOrigin>
     [[gnu::noinline]] static Verdict check_active_row(auto& server, Session& session, Request& request) {
         return Row::template check<kOrigin>(server, session, request);
-    }
-
-    template <typename Row, typename... Later>
-    static Status check_own_write_in([[maybe_unused]] auto& server) {
-        if constexpr (sizeof...(Later) != 0) {
-            if (Status later = check_own_write_in<Later...>(server); !later) return later;
-        }
-        if constexpr (requires { Row::check_own_write(server); })
-            return Row::check_own_write(server);
-        else
-            return {};
     }
 };
 

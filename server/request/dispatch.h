@@ -45,8 +45,6 @@ class Dispatcher final : public Executor {
     Status check_permissions(Session& session, const Call& call, acl::Where where) {
         return admission_.look_up_rights(session, call, where);
     }
-    // Whether the server itself may write now, as for a row that a backing store has loaded.
-    [[nodiscard]] Status admit_own_write() { return admission_.check_own_write(); }
 
     // ---- Executor
 

@@ -17,6 +17,7 @@
 #include "server/cluster/dependencies.h"
 #include "server/core/executor.h"
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/fanout/fanout_service.h"
 #include "server/metrics/metric_sink.h"
 
@@ -124,8 +125,10 @@ Status DefinitionSync::merge_reply(std::int64_t now_us) {
     KEEL_TRY(const ShardReplies replies, std::exchange(round_, nullptr)->result());
     KEEL_TRY(require_success(replies));
     KEEL_TRY(const search::DefinitionRecords page, search::decode_records(ReplyCursor{replies.front().bytes}.text()));
-    shared_.merge(page, deps_.effects);
-    deps_.executor.drain_effects();
+    {
+        const OwnWriteScope scope{deps_.own_writes, OwnWrite::ordinary};
+        shared_.merge(page, deps_.effects);
+    }
     schedule_.handle_page(page, shared_.table().digest(), now_us);
     return {};
 }

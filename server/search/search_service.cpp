@@ -2,7 +2,6 @@
 #include "server/search/search_service.h"
 
 #include "conf/settings/observation.h"
-#include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "datatypes/command/context.h"
 #include "datatypes/search/index/catalog.h"
@@ -14,18 +13,15 @@
 #include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/audit/audit_log.h"
-#include "server/core/executor.h"
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/core/role.h"
 #include "server/core/scheduler.h"
 #include "server/memory/limit.h"
 #include "server/metrics/metric_sink.h"
 #include "server/replication/replicator.h"
 #include "server/search/definition_sync.h"
-#include "server/session/pause.h"
 #include "server/session/session.h"
-#include "server/storage/append_log.h"
-#include "server/storage/migrations.h"
 #include "server/storage/snapshots.h"
 
 namespace keel {
@@ -88,8 +84,7 @@ search::MemoryState SearchService::memory_state() const {
 bool SearchService::work() {
     if (!catalog_->has_work() || deps_.loading.active()) return false;
     const Evictor& evictor = deps_.memory_limit.evictor();
-    const bool is_eviction_paused =
-        evictor.may_evict() && (deps_.pause.active() || deps_.keyspace.views.is_buffer_full);
+    const bool is_eviction_paused = evictor.may_evict() && !deps_.own_writes.allows(OwnWrite::eviction);
     has_eviction_failed_ = evictor.over_limit() && deps_.memory_limit.exceeded() && !deps_.memory_limit.is_evicting() &&
                            !is_eviction_paused && !evictor.waits_for_background();
     pacer_.run([this] {
@@ -117,7 +112,7 @@ void SearchService::cron() {
     constexpr std::int64_t kIntervalUs = 500'000;
     constexpr std::int64_t kSliceUs = 1000;
     if (deps_.role.is_replica || deps_.loading.active()) primary_since_ms_ = deps_.keyspace.now();
-    if (sync_ != nullptr) sync_->cron(may_write());
+    if (sync_ != nullptr) sync_->cron(deps_.own_writes.allows(OwnWrite::ordinary));
     if (catalog_->is_empty() || deps_.loading.active()) return;
     const std::int64_t now_us = deps_.clock.steady_us();
     catalog_->cursors.close_expired(now_us);
@@ -130,17 +125,6 @@ void SearchService::cron() {
     next_check_us_ = now_us + kIntervalUs;
 }
 
-bool SearchService::may_delete() const {
-    if (sync_ != nullptr || deps_.settings.process.import_mode || !may_write()) return false;
-    return deps_.keyspace.active_expire && !deps_.keyspace.views.is_buffer_full && !deps_.migrations.has_locks();
-}
-
-bool SearchService::may_write() const {
-    if (deps_.role.is_replica || deps_.pause.active() || deps_.replicator.older_voter() != nullptr) return false;
-    return deps_.append_log.refusal() == nullptr &&
-           (!deps_.replicator.restricts() || deps_.replicator.refusal_of_writes() == nullptr);
-}
-
 void SearchService::drop_if_idle(search::Index& index) {
     const search::Definition& definition = index.definition();
     const std::int64_t idle_ms = deps_.keyspace.now() - std::max(index.last_used_ms, primary_since_ms_);
@@ -150,9 +134,10 @@ void SearchService::drop_if_idle(search::Index& index) {
                     user_data(keel::quoted(definition.name)), cause);
         index.last_used_ms = deps_.keyspace.now();
     };
-    if (!may_write() || deps_.snapshots.refuses_writes() || deps_.audit.refuses_writes())
+    if (!deps_.own_writes.allows(OwnWrite::ordinary) || deps_.snapshots.refuses_writes() ||
+        deps_.audit.refuses_writes())
         return keep("writes are refused or paused, so clients may be unable to use it");
-    if (!may_delete()) return;
+    if (sync_ != nullptr || !deps_.own_writes.allows(OwnWrite::index_drop)) return;
     const Result<std::vector<std::string>> documents = search::check_deletable(deps_.keyspace, index, deps_.settings)
                                                            ? search::list_documents(deps_.keyspace, index)
                                                            : std::vector<std::string>{};
@@ -160,9 +145,9 @@ void SearchService::drop_if_idle(search::Index& index) {
     log_notice("Dropping the temporary index {} of database {} and deleting {} documents: it was not used for {} s",
                user_data(keel::quoted(definition.name)), index.db().index(), documents->size(),
                definition.idle_seconds);
+    const OwnWriteScope scope{deps_.own_writes, OwnWrite::index_drop};
     search::drop_index(deps_.keyspace, deps_.effects, index);
     search::delete_documents(deps_.keyspace.db(index.db().index()), deps_.effects, *documents, /*by_slot=*/false);
-    deps_.executor.drain_effects();
 }
 
 void SearchService::warn_of_replicas() {

@@ -22,12 +22,10 @@
 
 namespace keel {
 
-class AppendLog;
 class DefinitionSync;
 class FanoutService;
 class MemoryLimit;
 class MetricSink;
-class Migrations;
 class Replicator;
 class Snapshots;
 struct ClusterDependencies;
@@ -45,9 +43,7 @@ class SearchService final : public Service {
   public:
     struct Dependencies : CoreServices {
         const Replicator& replicator;
-        const AppendLog& append_log;
         const Snapshots& snapshots;
-        const Migrations& migrations;
         const MemoryLimit& memory_limit;
         std::function<void()> wake_queries;  // those that wait for an index
     };
@@ -72,8 +68,6 @@ class SearchService final : public Service {
 
   private:
     [[nodiscard]] search::MemoryState memory_state() const;
-    [[nodiscard]] bool may_write() const;
-    [[nodiscard]] bool may_delete() const;
     void drop_if_idle(search::Index& index);
     void warn_of_replicas();
 

@@ -3,29 +3,19 @@
 // SITE CREATE, FORGET and LEAVE.
 #include "conf/key_prefix.h"
 #include "protocol/base/log.h"
-#include "server/core/role.h"
-#include "server/replication/replicator.h"
+#include "server/core/own_writes.h"
 #include "server/sites/handlers.h"
 #include "server/sites/shareable.h"
 #include "server/sites/site_service.h"
 #include "server/sites/site_tasks.h"
-#include "server/storage/append_log.h"
 
 namespace keel::sites {
-
-Status check_writable(const SiteService& service) {
-    const Dependencies& deps = service.deps();
-    if (deps.role.is_replica) return errors::kReadOnly;
-    if (const ErrorText* const refusal = deps.replicator.refusal_of_writes()) return *refusal;
-    const Error* const refusal = deps.append_log.refusal();
-    return refusal != nullptr ? Status{Error{*refusal}} : Status{};
-}
 
 // SITE CREATE prefix [prefix ...]
 Status site_create(SiteService& service, Context& cx) {
     constexpr std::size_t kMaxPrefixes = 64;
     LocalSite& site = service.site();
-    KEEL_TRY(check_writable(service));
+    KEEL_TRY(service.deps().own_writes.check(OwnWrite::site_group));
     KEEL_TRY(with_code("ERR ", site.check_settings()));
     if (service.is_active()) return Error{"ERR the server is already in a group of sites. See SITE LEAVE"};
     const std::span<const Bytes> arguments = cx.args.rest();
@@ -47,7 +37,7 @@ Status site_create(SiteService& service, Context& cx) {
 // SITE FORGET name
 Status site_forget(SiteService& service, Context& cx) {
     const auto name = cx.args.next<Bytes>();
-    KEEL_TRY(check_writable(service));
+    KEEL_TRY(service.deps().own_writes.check(OwnWrite::site_group));
     if (service.site().get() == nullptr) return kNotInGroup;
     KEEL_TRY(with_code("ERR ", service.site().check_links()));
     KEEL_TRY(with_code("ERR ", service.site()->forget(name, cx.now())));
@@ -59,7 +49,7 @@ Status site_forget(SiteService& service, Context& cx) {
 
 // SITE LEAVE
 Status site_leave(SiteService& service, Context& cx) {
-    KEEL_TRY(check_writable(service));
+    KEEL_TRY(service.deps().own_writes.check(OwnWrite::site_group));
     const bool has_join = service.tasks().has_join();
     service.tasks().cancel_all("cancelled by SITE LEAVE");
     if (service.site().get() == nullptr) return has_join ? (cx.reply().ok(), Status{}) : Status{kNotInGroup};

@@ -22,8 +22,6 @@ Result<T> with_code(Bytes code, Result<T> result) {
 }
 
 // group_commands.cpp
-// The refusals of a write, for the commands that change the group.
-Status check_writable(const SiteService& service);
 Status site_create(SiteService& service, Context& cx);
 Status site_forget(SiteService& service, Context& cx);
 Status site_leave(SiteService& service, Context& cx);

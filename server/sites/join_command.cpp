@@ -20,6 +20,7 @@
 #include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
+#include "server/core/own_writes.h"
 #include "server/core/role.h"
 #include "server/core/scheduler.h"
 #include "server/sites/copy_loader.h"
@@ -101,10 +102,8 @@ Result<Progress> Joiner::run_stage(std::int64_t now_us) {
         return Error{"the server could not write within site-timeout. Check its AOF, its voters and CLIENT PAUSE"};
     }
     writable_us_ = now_us;
-    deps_.stream.begin_own();
-    Result<Progress> progress = (this->*stage_)(now_us);
-    deps_.stream.end_own();
-    return progress;
+    const OwnWriteScope scope{deps_.own_writes, OwnWrite::merge};
+    return (this->*stage_)(now_us);
 }
 
 Progress Joiner::enter(Stage stage) {
@@ -246,7 +245,7 @@ Status site_join(SiteService& service, Context& cx) {
     const bool may_discard = cx.args.accept("DISCARD");
     KEEL_TRY(cx.args.done());
     const LocalSite& site = service.site();
-    KEEL_TRY(check_writable(service));
+    KEEL_TRY(service.deps().own_writes.check(OwnWrite::site_group));
     KEEL_TRY(with_code("ERR ", site.check_settings()));
     KEEL_TRY(const SitePeer sponsor, with_code("ERR ", find_site_peer(cx.settings.sites, name)));
     if (service.tasks().has_join()) return Error{"ERR SITE JOIN is already running. SITE LEAVE cancels it"};

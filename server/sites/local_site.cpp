@@ -11,8 +11,8 @@
 #include "protocol/base/random.h"
 #include "replication/node.h"
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/replication/replicator.h"
-#include "server/session/pause.h"
 #include "server/sites/shareable.h"
 #include "server/storage/append_log.h"
 #include "server/storage/command_stream.h"
@@ -144,10 +144,7 @@ Status LocalSite::check_links() const {
     return deps_.replicator.node().voters().lacks_majority() ? Status{kNoMajority} : Status{};
 }
 
-bool LocalSite::may_write() const {
-    return !deps_.role.is_replica && !deps_.loading.active() && !deps_.pause.active() && deps_.append_log.on() &&
-           deps_.append_log.refusal() == nullptr && !deps_.replicator.node().voters().lacks_majority();
-}
+bool LocalSite::may_write() const { return deps_.append_log.on() && deps_.own_writes.allows(OwnWrite::merge); }
 
 std::optional<std::uint64_t> LocalSite::max_history_bytes() const {
     constexpr std::uint64_t kMinBytes = std::uint64_t{1} << 20;

@@ -46,7 +46,7 @@ class LocalSite final : public DatasetPart {
     [[nodiscard]] Status check_settings() const;
     // Why this server cannot have links to other sites now.
     [[nodiscard]] Status check_links() const;
-    // Whether the server may now write on its own.
+    // Whether the server may now merge, and add records to its journal.
     [[nodiscard]] bool may_write() const;
     // Above it, clients cannot write to shared keys. Even a DEL adds to the history, so `maxmemory` alone is no bound.
     [[nodiscard]] std::optional<std::uint64_t> max_history_bytes() const;

@@ -17,7 +17,7 @@
 #include "protocol/base/words.h"
 #include "replication/sites/increments.h"
 #include "server/core/executor.h"
-#include "server/storage/command_stream.h"
+#include "server/core/own_writes.h"
 
 namespace keel::sites {
 
@@ -91,16 +91,8 @@ Status SharedData::run(std::span<const Bytes> arguments) {
     cx_.args = Args{arguments, 1, true};
     cx_.command = call.command;
     cx_.database = &deps_.keyspace.db(0);
-    Effects& effects = deps_.effects;
-    const DueKeys due_keys = std::exchange(deps_.keyspace.due_keys, DueKeys::show);
-    const bool is_heard = effects.heard();
-    effects.set_heard(false);  // the arguments need no rewriting
-    Status status = deps_.run_handler(cx_, call);
-    effects.set_heard(is_heard);
-    deps_.keyspace.due_keys = due_keys;
-    if (is_heard && effects.dirty() != 0) deps_.stream.write_own(0, arguments);
-    deps_.executor.drain_effects();
-    return status;
+    const OwnWriteScope scope{deps_.own_writes, OwnWrite::merge};
+    return scope.run_verbatim(0, arguments, [&] { return deps_.run_handler(cx_, call); });
 }
 
 void SharedData::must_run(std::initializer_list<Bytes> arguments) {

@@ -2,6 +2,7 @@
 #include "server/sites/site_service.h"
 
 #include "server/core/loading.h"
+#include "server/core/own_writes.h"
 #include "server/core/waiters.h"
 #include "server/memory/limit.h"
 #include "server/sites/journal_spill.h"
@@ -133,6 +134,7 @@ bool SiteService::work_on_site() {
             configure_us_ = now_us + kConfigureIntervalUs;
         }
         has_changed = site_.may_write() && write_records(now_us);
+        if (has_changed) deps_.waiters.check(WaitReason::sites);
         has_changed = links_->send(now_us, *spill_) || has_changed;
     }
     spill_->work();
@@ -156,7 +158,7 @@ bool SiteService::write_records(std::int64_t now_us) {
     const bool expires = now_us >= expiry_retry_us_ && first_removable() != nullptr;
     if (!receives && !expires && now_us < next_heartbeat_us()) return false;
     deps_.keyspace.set_now(deps_.clock.wall_ms());
-    deps_.stream.begin_own();
+    const OwnWriteScope scope{deps_.own_writes, OwnWrite::merge};
     if (receives) {
         links_->receive(data_, slice_end_us_);
         received_us_ = now_us;
@@ -167,8 +169,6 @@ bool SiteService::write_records(std::int64_t now_us) {
         heartbeat_us_ = now_us;
     }
     site_.propagate_records();
-    deps_.stream.end_own();
-    deps_.waiters.check(WaitReason::sites);
     return true;
 }
 
@@ -191,8 +191,9 @@ const Entry* SiteService::first_expired() const {
 }
 
 const Entry* SiteService::first_removable() const {
-    const Entry* const entry = deps_.keyspace.active_expire ? first_expired() : nullptr;
-    return entry != nullptr && site_->may_expire(entry->key(), entry->deadline()) ? entry : nullptr;
+    const Entry* const entry = first_expired();
+    if (entry == nullptr || !deps_.own_writes.allows(OwnWrite::shared_expiry)) return nullptr;
+    return site_->may_expire(entry->key(), entry->deadline()) ? entry : nullptr;
 }
 
 void SiteService::expire_keys(std::int64_t end_us) {

@@ -152,7 +152,7 @@ bool BackingStores::work() {
         if (store.writes && may_write()) store.writes->lifecycle.work(settled_us_);
     }
     if (deps.effects.empty()) return false;
-    deps.executor.drain_effects();
+    deps.executor.drain_effects();  // without a scope, because the timers notify tracking clients in any state
     return true;
 }
 

@@ -5,6 +5,7 @@
 
 #include "datatypes/keyspace/evict.h"
 #include "server/core/backed_slots.h"
+#include "server/core/own_writes.h"
 #include "server/core/service.h"
 #include "server/stores/command_guard.h"
 #include "server/stores/slot_drains.h"
@@ -69,9 +70,7 @@ class BackingStores final : public BackedSlots, public CachedRows, public Servic
 
   private:
     [[nodiscard]] bool is_serving() const { return !deps.role.is_replica && !deps.loading.active(); }
-    [[nodiscard]] bool may_write() const {
-        return is_serving() && !deps.pause.active() && !deps.keyspace.views.is_buffer_full;
-    }
+    [[nodiscard]] bool may_write() const { return deps.own_writes.allows(OwnWrite::store_upkeep); }
     void follow_role() {
         if (was_serving_ != is_serving()) [[unlikely]]
             on_role_change();

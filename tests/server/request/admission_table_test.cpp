@@ -267,16 +267,6 @@ TEST_CASE_METHOD(AdmissionFixture, "admission: a loading replica takes REPLICAOF
     CHECK(verdict<Origin::client>({"exec"}) == "LOADING");
 }
 
-TEST_CASE_METHOD(AdmissionFixture, "admission: a loaded row needs a majority of the voters, but no snapshot") {
-    server.snapshots.is_on = true;
-    server.replicator.write_refusal = &errors::kNoReplicas;
-    CHECK(Checks::check_own_write(server));
-    const_cast<Replication&>(server.settings.replication).consistency_voters = 3;
-    server.data.memory.max_bytes = 1;
-    CHECK(Checks::check_own_write(server).error().is(errors::kNoReplicas));
-    CHECK(server.reclaimer.calls == 0);
-}
-
 TEST_CASE_METHOD(AdmissionFixture, "footprint: keys are in the database that is selected when their command runs") {
     queue({"set", "a", "v"});
     queue({"select", "2"});
