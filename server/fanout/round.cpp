@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
 #include "server/cluster/cluster_node.h"
@@ -55,6 +56,7 @@ void Round::send(CallId id, const cluster::Node& to, const cluster::Assignment& 
     if (requester_.trace) append_request(call->trace, {"SHARDLINK", "TRACE", format_traceparent(*requester_.trace)});
     call->command = command_;
     call->on_progress = [this, id] { on_progress(id); };
+    KEEL_DCHECK(!sent_.contains(id));  // invariant 3 of ShardLinks
     sent_[id] = {call};
     links_.send(to, is_read(), call);
 }

@@ -8,6 +8,7 @@
 
 #include "conf/settings/clients.h"
 #include "conf/settings/replication.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
@@ -55,6 +56,7 @@ class ShardLinks::Link {
     }
 
     void start(std::shared_ptr<ShardCall> next) {
+        KEEL_DCHECK(call == nullptr && awaited_ <= Awaited::nothing);  // invariant 2
         call = std::move(next);
         is_abandoned = false;
         if (awaited_ == Awaited::nothing) send_call();
@@ -100,6 +102,8 @@ class ShardLinks::Link {
     enum class Awaited : std::uint8_t { auth, open, nothing, begin, trace, reply, end };
 
     void send_call() {
+        KEEL_DCHECK(awaited_ == Awaited::open || awaited_ == Awaited::nothing);  // invariant 1
+        KEEL_DCHECK(!call->has_ended && !call->begin.empty());                   // invariant 3
         call->has_ended = !call->on_progress;
         awaited_ = call->has_ended ? Awaited::nothing : Awaited::begin;
         if (!accepts_traces_) call->trace.clear();
@@ -181,6 +185,7 @@ void ShardLinks::start_queued(const PoolKey& key) {
 }
 
 ShardLinks::Link& ShardLinks::open(const PoolKey& key, Pool& pool) {
+    KEEL_DCHECK(pool.links < kMaxLinks && pool.idle.empty());  // invariant 2
     // Where the system allows it, links take no descriptors from clients, voters, the metrics port and the AOF.
     constexpr std::uint32_t kOtherFiles = 1024;
     static_cast<void>(reserve_files(deps_.settings.clients.max_clients + links_.size(), kOtherFiles));
@@ -201,6 +206,7 @@ ShardLinks::Link& ShardLinks::open(const PoolKey& key, Pool& pool) {
 
 void ShardLinks::close(LinkId id) {
     Pool& pool = pools_.at(links_.at(id)->pool);
+    KEEL_DCHECK(pool.links != 0);  // invariant 2
     --pool.links;
     std::erase(pool.idle, id);
     links_.erase(id);
@@ -228,6 +234,7 @@ void ShardLinks::receive(LinkId id) {
         link.call = nullptr;
         link.idle_since_us = deps_.clock.steady_us();
         const auto pool = pools_.find(link.pool);
+        KEEL_DCHECK(pool->second.idle.size() < pool->second.links);  // invariant 2
         pool->second.idle.push_back(id);
         start_queued(pool->first);
     }

@@ -5,6 +5,7 @@
 #include "datatypes/hash/hash.h"
 #include "datatypes/json/document.h"
 #include "datatypes/json/printer.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 
 namespace keel {
@@ -63,6 +64,7 @@ void FeedValue::assign(const Keyspace& keyspace, const Entry& entry, std::uint64
         json::Printer printer{{}, max_bytes};
         printer.value(json::root_of(value.payload));
         add_text(printer.text(), max_bytes);
+        KEEL_DCHECK(ends_.empty() == printer.overflowed());  // the invariant
     } else if (value.is_integer()) {
         add_text(integer_text(value.integer), max_bytes);
     } else {
@@ -94,6 +96,7 @@ void FeedValue::add_hash(const ValueRef& value, std::uint64_t max_bytes) {
 }
 
 void FeedValue::append_to(std::vector<Bytes>& words) const {
+    KEEL_DCHECK(ends_.size() % 2 == 0 && bytes_.size() == (ends_.empty() ? 0 : ends_.back()));  // the invariant
     std::size_t begin = 0;
     for (const std::size_t end : ends_) {
         words.push_back(Bytes{bytes_}.substr(begin, end - begin));

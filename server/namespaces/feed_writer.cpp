@@ -10,6 +10,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/stream/lookup.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/words.h"
 #include "server/core/invalidated_event.h"
@@ -95,6 +96,7 @@ void FeedWriter::drain(const Call* call, int db) {
 
 void FeedWriter::append(const Found& found) {
     const Change change = deps_.effects.changes()[found.index];
+    KEEL_DCHECK(is_active() && !deps_.keyspace.is_hidden(change.key));  // invariant 2
     Database& db = deps_.keyspace.db(change.db);
     const Key feed = feed_of_key(*found.space, change.key, feed_name_);
     Entry* const entry = db.table().find(feed.text, feed.hash);
@@ -159,6 +161,7 @@ stream::Stream& FeedWriter::open_stream(Database& db, const Key& feed, Entry* en
 
 void FeedWriter::propagate(int db, std::span<const Bytes> words) {
     if (deps_.effects.heard()) deps_.stream.write_own(db, words);
+    KEEL_DCHECK(!deps_.effects.heard() || !deps_.stream.on() || deps_.stream.in_unit());  // invariant 1
 }
 
 void FeedWriter::warn_of_loss(const NamespaceSettings& space, Bytes feed) {

@@ -10,7 +10,8 @@
 //   1. A change, its entry, and the creation of the stream and its groups are one unit of the CommandStream.
 //   2. Only a primary appends, and neither while loading nor under `import-mode` nor for a hidden key. Everything else gets
 //      the XADD of the server that did.
-//   3. FeedGuard refuses a write whose event could not be appended. Only an expiration can lose its event, which is logged.
+//   3. FeedGuard refuses a request whose feed cannot take events. A change without a request, such as an expiration or
+//      the end of a TEMPORARY index, can lose its event, which is logged.
 #pragma once
 
 #include <cstddef>

@@ -9,6 +9,7 @@
 #include "datatypes/keyspace/slot.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/saved_indexes.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/setting_profile.h"
 #include "protocol/base/user_data.h"
@@ -125,6 +126,7 @@ Status DefinitionSync::merge_reply(std::int64_t now_us) {
     KEEL_TRY(const ShardReplies replies, std::exchange(round_, nullptr)->result());
     KEEL_TRY(require_success(replies));
     KEEL_TRY(const search::DefinitionRecords page, search::decode_records(ReplyCursor{replies.front().bytes}.text()));
+    KEEL_CHECK(deps_.cluster->is_primary() && !deps_.loading.active());  // the invariant
     {
         const OwnWriteScope scope{deps_.own_writes, OwnWrite::ordinary};
         shared_.merge(page, deps_.effects);

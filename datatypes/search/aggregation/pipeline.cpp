@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "protocol/base/check.h"
+
 namespace keel::search::aggregation {
 
 namespace {
@@ -68,6 +70,8 @@ void Pipeline::clear_batch() {
 }
 
 Steps Pipeline::pull(std::size_t max_rows) {
+    KEEL_DCHECK(work_.status && !is_pulling_);  // invariant 1
+    is_pulling_ = true;
     Steps steps;
     const auto run_step = [&] {
         if (steps.has_ended()) steps = stages_.back()->pull(max_rows);  // here, so that its frame is measured
@@ -77,10 +81,13 @@ Steps Pipeline::pull(std::size_t max_rows) {
         const bool continues = memory_.measure(run_step);
         if (work_.status) work_.status = work_.source.status();
         if (memory() > kMaxAggregationBytes) work_.status = kAggregationTooLarge;
-        if (!continues || !work_.status) co_return;
+        if (!continues || !work_.status) break;
         ++work_.batch_steps;
         co_await kEndOfStep;
     }
+    is_pulling_ = false;
+    KEEL_DCHECK(!work_.status || work_.batch.is_consistent());   // the invariant of Batch
+    KEEL_DCHECK(!work_.status || work_.batch.size <= max_rows);  // invariant 1 of Stage
 }
 
 }  // namespace keel::search::aggregation

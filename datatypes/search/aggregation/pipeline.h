@@ -41,6 +41,7 @@ class Pipeline {
     Workspace work_;
     std::vector<StagePointer> stages_;
     MemoryMeter memory_;
+    bool is_pulling_ = false;
 };
 
 }  // namespace keel::search::aggregation

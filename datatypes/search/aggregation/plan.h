@@ -5,7 +5,7 @@
 //     LOAD 1 @name SORTBY 1 @age        load age into 1;  sort by 1, keep 10;  load name into 0;  reply with 0 and 1
 //
 // Invariants:
-//   1. Exactly one operation writes each column, and it precedes those that read it.
+//   1. At most one operation writes each column, and it precedes those that read it.
 //   2. An input is loaded just before its first use, so rows that are dropped earlier cost no access to their keys.
 //      With a cursor, it joins an earlier Load if no Sort is in between: a key can change between two of them.
 //   3. No Load follows a Group, and no column that was written before a Group is read after it.
@@ -189,6 +189,9 @@ struct Plan {
     std::vector<Property> outputs;
     std::optional<ColumnId> document;  // LOAD *: its fields follow the outputs
 };
+
+// Invariants 1 and 3, before the plan is split for a cluster. O(size of the plan)
+[[nodiscard]] bool has_valid_columns(const Plan& plan);
 
 // The arguments of FT.AGGREGATE from the query on.
 Result<Plan> parse_aggregate(Args& args, const Definition& definition, int default_dialect);

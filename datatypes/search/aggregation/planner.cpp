@@ -9,6 +9,7 @@
 #include "datatypes/search/aggregation/hybrid.h"
 #include "datatypes/search/aggregation/reduce_clause.h"
 #include "datatypes/search/aggregation/scope.h"
+#include "protocol/base/check.h"
 #include "protocol/base/memory_meter.h"
 
 namespace keel::search::aggregation {
@@ -32,6 +33,7 @@ class Planner {
         if (plan_.column_count > kMaxProperties) return kTooManyProperties;
         if (needs_default_limit_) add_limit({.count = kDefaultSortedRows});
         scope_.use_as_outputs();
+        KEEL_DCHECK(has_valid_columns(plan_));  // invariants 1 and 3 of Plan
         return {};
     }
 

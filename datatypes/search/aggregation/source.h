@@ -20,6 +20,10 @@ struct Batch {
     std::vector<MatchId> matches;  // none if the rows are groups
     std::vector<Column> columns;   // by ColumnId
 
+    [[nodiscard]] bool is_consistent() const {
+        const auto fits = [this](const auto& items) { return items.empty() || items.size() == size; };
+        return fits(matches) && std::all_of(columns.begin(), columns.end(), fits);
+    }
     void clear() {
         size = 0;
         matches.clear();

@@ -12,6 +12,7 @@
 
 #include "datatypes/search/aggregation/source.h"
 #include "datatypes/search/aggregation/storage.h"
+#include "protocol/base/check.h"
 
 namespace keel::search::aggregation {
 
@@ -74,6 +75,7 @@ StagePointer make_stage(const Group& group, Stage& input, Workspace& work);
 // Negative if `left` is sorted first. Missing values come last in both directions.
 [[nodiscard]] inline int compare_by(const SortKey& key, const Value& left, const Value& right) {
     const bool is_reversed = key.is_descending || !left.exists() || !right.exists();
+    KEEL_DCHECK(left.hash() == right.hash() || left.compare(right) != 0);  // invariant 3 of Value
     return is_reversed ? right.compare(left) : left.compare(right);
 }
 

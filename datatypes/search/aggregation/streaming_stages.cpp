@@ -6,6 +6,7 @@
 
 #include "datatypes/search/aggregation/hybrid.h"
 #include "datatypes/search/aggregation/stage.h"
+#include "protocol/base/check.h"
 
 namespace keel::search::aggregation {
 namespace {
@@ -19,6 +20,7 @@ std::size_t keep_rows(Batch& batch, IsKept is_kept) {
         if (is_kept(row)) kept.push_back(row);
     }
     const auto compact = [&](auto& items) {
+        KEEL_DCHECK(items.empty() || items.size() == batch.size);  // the invariant of Batch
         if (items.size() <= kept.size()) return;
         for (std::size_t row = 0; row < kept.size(); ++row) items[row] = std::move(items[kept[row]]);
         items.resize(kept.size());
@@ -62,6 +64,7 @@ class TransformStage final : public Stage {
 
     Steps pull(std::size_t max_rows) override {
         KEEL_AWAIT(input_.pull(max_rows));
+        KEEL_DCHECK(work_.batch.size <= max_rows);  // invariant 1 of Stage
         if (work_.meter_values(work_.batch.size)) co_await kEndOfStep;
         if (work_.batch.size != 0) KEEL_AWAIT(transform_());
     }

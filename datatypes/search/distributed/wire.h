@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
@@ -56,6 +57,7 @@ class WireReader {
     }
 
     Bytes take(std::size_t size) {
+        KEEL_DCHECK(!has_failed_ || rest_.empty());  // the invariant
         return require(size <= rest_.size()) ? std::exchange(rest_, rest_.substr(size)).substr(0, size) : Bytes{""};
     }
 

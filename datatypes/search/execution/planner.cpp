@@ -3,6 +3,7 @@
 
 #include "datatypes/search/execution/boolean_matchers.h"
 #include "datatypes/search/index/shape_index.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
@@ -29,6 +30,22 @@ Steps list_shapes(Execution& execution, const QueryNode& node, MatcherPtr& out) 
     execution.charge(list->memory());
     out = std::move(list);
     co_await kEndOfStep;
+}
+
+[[maybe_unused]] bool has_fitting_field(const QueryNode& node, const Definition& definition) {
+    const auto is_indexed_as = [&definition](FieldId id, FieldType type) {
+        return id < definition.fields.size() && definition.fields[id].type == type && definition.fields[id].is_indexed;
+    };
+    switch (node.kind) {
+        case NodeKind::tags: return is_indexed_as(node.field, FieldType::tag);
+        case NodeKind::range: return is_indexed_as(node.field, FieldType::numeric);
+        case NodeKind::circle: return is_indexed_as(node.field, FieldType::geo);
+        case NodeKind::shape: return is_indexed_as(node.field, FieldType::geoshape);
+        case NodeKind::vector_range: return is_indexed_as(node.vector->field, FieldType::vector);
+        case NodeKind::missing:
+            return node.field < definition.fields.size() && definition.fields[node.field].indexes_missing;
+        default: return true;
+    }
 }
 
 }  // namespace
@@ -66,6 +83,7 @@ Steps Planner::plan_measured(const QueryNode& node, Scope scope, MatcherPtr& out
 Steps Planner::plan_operator(const QueryNode& node, Scope scope, MatcherPtr& out) {
     constexpr double kMaxWeight = 1e100;  // so that no score is NaN
     scope.weight = std::min(scope.weight * std::min(node.weight, kMaxWeight), kMaxWeight);
+    KEEL_DCHECK(has_fitting_field(node, schema_.definition()));  // invariant 2 of Query
     ++operands_;
     switch (node.kind) {
         case NodeKind::word:
@@ -88,6 +106,8 @@ Steps Planner::plan_operator(const QueryNode& node, Scope scope, MatcherPtr& out
 
 Steps Planner::plan_operands(const QueryNode& node, Scope scope, MatcherPtr& out) {
     constexpr std::size_t kOperandCost = 512;
+    [[maybe_unused]] const bool is_unary = node.kind == NodeKind::negation || node.kind == NodeKind::optional;
+    KEEL_DCHECK(is_unary ? node.children.size() == 1 : !node.children.empty());  // invariant 3 of Query
     std::vector<MatcherPtr> operands(node.children.size());
     for (int pass = 0; pass < 2; ++pass) {  // ranges come last, because their plan depends on the others
         for (std::size_t i = 0; i < operands.size(); ++i) {
@@ -117,6 +137,7 @@ FieldWeights Planner::weights_of(const QueryNode& node, bool is_for_stems) {
     execution_.charge(sizeof(double) * weights.size());
     const std::vector<FieldId>& all = schema_.text_fields();
     for (const FieldId id : node.text_fields != nullptr ? *node.text_fields : all) {
+        KEEL_DCHECK(std::ranges::binary_search(all, id));  // invariant 2 of Query
         const Field& field = schema_.definition().fields[id];
         if (!is_for_stems || field.is_stemmed)
             weights[static_cast<std::size_t>(std::ranges::lower_bound(all, id) - all.begin())] = field.weight;

@@ -2,6 +2,7 @@
 #include "datatypes/search/execution/selection.h"
 
 #include "datatypes/search/execution/boolean_matchers.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
@@ -118,6 +119,7 @@ Steps Selection::run_windows(const Planner& planner, Matcher& root, Matcher* sco
         static_cast<DocId>(std::clamp<double>(kMaxWindowNs / (1 + collector_ns + planner.cost_per_id()), 1, kPageIds));
     const double window_ns = width * planner.cost_per_id() + 40 * static_cast<double>(planner.operands() + 1);
     double spent_ns = 0;
+    [[maybe_unused]] DocId passed = 0;
     for (DocId next = root.seek(0); next < contents.keys().end(); next = root.seek(next)) {
         if (nearest_ == nullptr && execution_.must_truncate()) break;
         for (TermMatcher* const matcher : planner.large_expansions()) {
@@ -125,6 +127,7 @@ Steps Selection::run_windows(const Planner& planner, Matcher& root, Matcher* sco
         }
         const DocId page = next - next % kPageIds;
         const Window window{page, next, std::min(next + width, page + kPageIds)};
+        KEEL_DCHECK(window.first >= passed);  // the invariant of Matcher
         Mask docs = live_in(execution_.reader().documents(), window);
         if (!docs.empty()) root.filter(window, docs);
         if (!docs.empty()) {
@@ -135,7 +138,7 @@ Steps Selection::run_windows(const Planner& planner, Matcher& root, Matcher* sco
             collect(page, docs, scores_);
             spent_ns += collector_ns * docs.count();
         }
-        next = window.end;
+        passed = next = window.end;
         if ((spent_ns += window_ns) < kStepNs) continue;
         spent_ns = 0;
         co_await kEndOfStep;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/execution/term_matcher.h"
 
+#include "protocol/base/check.h"
+
 namespace keel::search {
 
 // Returns the number of occurrences.
@@ -99,6 +101,7 @@ void TermMatcher::filter(const Window& window, Mask& mask) {
     const auto high = static_cast<std::uint32_t>(std::bit_width(used)) - 1;
     const DocId first = window.page + 64 * low + static_cast<DocId>(std::countr_zero(mask.words[low]));
     const DocId end = window.page + 64 * high + static_cast<DocId>(std::bit_width(mask.words[high]));
+    KEEL_DCHECK(window.first <= first && first < end && end <= window.end);  // the invariant of Matcher
     found_count_ = 0;
     runs_.resize(0);
     merged_.clear();

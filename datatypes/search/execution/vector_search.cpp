@@ -3,6 +3,8 @@
 
 #include <queue>
 
+#include "protocol/base/check.h"
+
 namespace keel::search {
 
 namespace {
@@ -195,6 +197,7 @@ class VectorSearch {
             if (beam.size() < width) break;
             for (const hnsw::Neighbor found : beam) nodes.owners().prefetch(found.node());
             if (!is_sufficient(beam, wanted)) continue;
+            has_traversed_ = true;
             // Rounding errors have no direction: this is about three standard deviations.
             const double share = std::min(1.0, 2 / std::sqrt(query_.dimension));
             for (const hnsw::Neighbor found : beam) {
@@ -239,6 +242,8 @@ class VectorSearch {
             while (execution_.awaits(doc)) co_await kEndOfStep;
             const Result<double> distance = measure(exact, doc);
             if (!distance) co_await execution_.fail(distance.error());
+            // Invariants 1 and 3. A dot product beyond the range of the element type is rounded to an infinity.
+            KEEL_DCHECK(*distance >= low || std::isinf(*distance) || has_traversed_ || execution_.is_partial());
             if (is_range_ && *distance > clause_.radius) continue;
             out.emplace(doc, *distance);
             if (!is_range_) nearest.emplace(*distance, doc);
@@ -246,6 +251,8 @@ class VectorSearch {
             out.erase(nearest.top().second);
             nearest.pop();
         }
+        // Invariant 2: candidates were only dropped in favor of so many others.
+        KEEL_DCHECK(is_range_ || out.size() == count_ || max_distance_ == kUnbounded);
     }
 
     Execution& execution_;
@@ -260,11 +267,13 @@ class VectorSearch {
     Heap<Ranked, std::greater<>> candidates_;
     Heap<double> upper_bounds_;  // the lowest, of different documents
     absl::btree_set<DocId> bounded_docs_;
+    bool has_traversed_ = false;
     std::size_t read_bytes_ = 0;  // by the last measure()
 };
 
 Steps search_vectors(Execution& execution, const VectorClause& clause, VectorFilter filter, bool is_range,
                      Distances& out) {
+    KEEL_DCHECK(execution.reader().is_frozen());  // invariant 2 of Index
     const VectorOptions& options = execution.reader().schema().definition().fields[clause.field].vector;
     if (!VectorView{clause.blob.data(), options.type, options.dimension}.is_finite())
         co_await execution.fail(kNonFiniteQueryVector);

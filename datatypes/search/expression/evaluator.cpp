@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include "datatypes/search/expression/expression.h"
+#include "protocol/base/check.h"
 
 namespace keel::search::expression {
 namespace {
@@ -21,6 +22,7 @@ Result<Value> Evaluator::evaluate(const Expression& expression, Properties prope
     cost_ = expression.instructions.size() * kInstructionCost;
     for (std::size_t next = 0; next < expression.instructions.size();) {
         const auto& [code, argument, function] = expression.instructions[next++];
+        KEEL_DCHECK(code < Code::and_then || argument >= next);  // invariant 1
         switch (code) {
             case Code::constant: stack_.push_back(expression.constants[argument]); break;
             case Code::property: stack_.push_back(properties(argument)); break;
@@ -50,6 +52,7 @@ bool Evaluator::pop_condition() {
 }
 
 Status Evaluator::call(const Function& function, std::size_t operand_count) {
+    KEEL_DCHECK(operand_count <= stack_.size());  // invariant 2
     const Operands operands = Operands{stack_}.last(operand_count);
     const Value* null = nullptr;
     std::size_t bytes = 0;

@@ -24,6 +24,7 @@
 #include <stdexcept>
 
 #include "datatypes/search/geometry/box_tree.h"
+#include "protocol/base/check.h"
 
 namespace bg = boost::geometry;
 
@@ -183,6 +184,10 @@ BoxTree::Cursor BoxTree::find_intersecting(const BoundingBox& box) const {
 std::size_t BoxTree::memory() const { return tree_->boxes.size() * 3 * sizeof(BoundingBox); }
 
 void BoxTree::add(const BoundingBox& box) { tree_->boxes.insert(box); }
-void BoxTree::remove(const BoundingBox& box) { tree_->boxes.remove(box); }
+
+void BoxTree::remove(const BoundingBox& box) {
+    KEEL_DCHECK(tree_->boxes.count(box) == 1);  // the invariant of ShapeIndex
+    tree_->boxes.remove(box);
+}
 
 }  // namespace keel::search

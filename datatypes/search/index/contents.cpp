@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include "datatypes/search/index/shape_index.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
@@ -112,6 +113,7 @@ std::size_t Contents::compare(DocId doc, Record& record) const {
 }
 
 Steps Contents::apply(DocId doc, const Record& record) {
+    KEEL_DCHECK(keys_.find(keys_.name(doc)) == doc);  // invariant 1
     if (record.has_text_changed) KEEL_AWAIT(text_->replace(doc, record));
     for (FieldId id = 0; id < fields_.size(); ++id) {
         FieldIndex& index = fields_[id];
@@ -123,11 +125,13 @@ Steps Contents::apply(DocId doc, const Record& record) {
         if (index.shapes) index.shapes->replace(doc, values);
         if (index.vectors) KEEL_AWAIT(index.vectors->replace(doc, values));
     }
+    KEEL_DCHECK(keys_.find(keys_.name(doc)) == doc);  // invariant 1, despite the documents of invariant 2
     if (!schema_->definition().score_field.empty()) scores_.edit(doc) = record.score;
     live_count_ += std::size_t{record.is_live} - std::size_t{live_.has(doc)};
     live_.set(doc, record.is_live);
     set_expiry(doc, std::max<UnixMs>(record.valid_until, 0));
     if (!record.is_live && record.valid_until == kNoDeadline) keys_.remove(doc);
+    KEEL_DCHECK(live_count_ <= keys_.size());  // invariant 1
 }
 
 void Contents::set_expiry(DocId doc, UnixMs time) {

@@ -47,6 +47,8 @@ class Contents {
     [[nodiscard]] std::size_t unused_bytes() const;
     [[nodiscard]] bool has_expired(UnixMs now) const { return !expiring_.empty() && expiring_.begin()->first <= now; }
 
+    // Invariant 3, once every expired document has been applied again.
+    [[nodiscard]] bool has_stray_ids() const { return keys_.size() > live_count_ + expiring_.size(); }
     // What compare() will read.
     void prefetch(DocId doc) const;
     // apply() must follow for a new key.

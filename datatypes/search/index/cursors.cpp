@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "protocol/base/check.h"
 #include "protocol/base/random.h"
 
 namespace keel::search {
@@ -85,6 +86,7 @@ Result<Cursors::State> Cursors::take(const Index& index, Id id, Bytes user, Loss
 void Cursors::put_back(const Index& index, Id id, std::int64_t expires_us) {
     Cursor* cursor = find(index, id);
     if (cursor == nullptr) return;
+    KEEL_DCHECK(cursor->idle_state == nullptr);  // the invariant: only the reading command has owned it
     cursor->idle_state = cursor->state.lock();
     cursor->expires_us = expires_us;
     next_expiry_us_ = std::min(next_expiry_us_, expires_us);

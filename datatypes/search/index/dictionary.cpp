@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/dictionary.h"
 
+#include "protocol/base/check.h"
+
 namespace keel::search {
 
 const Term* Dictionary::find(Bytes name) const {
@@ -22,8 +24,10 @@ Steps Dictionary::expand(const Pattern& pattern, absl::FunctionRef<void(TermId)>
         }
         co_return;
     }
+    KEEL_DCHECK(is_ordered_);  // invariant 2
     for (auto at = ordered_.lower_bound(prefix); at != ordered_.end() && names_.name(at->id).starts_with(prefix);
          ++at) {
+        KEEL_DCHECK(terms_[at->id].documents != 0);  // invariant 2
         if (test(at->id)) co_await kEndOfStep;
     }
 }
@@ -51,6 +55,7 @@ Dictionary::Ordered Dictionary::ordered(TermId id) const {
 
 bool Dictionary::post(TermId id, Occurrence occurrence) {
     Term& term = terms_.edit(id);
+    KEEL_DCHECK(term.documents != 0 || names_.find(names_.name(id)) == id);  // invariant 1
     if (!term.postings.add(occurrence, posting_bytes_)) return false;
     ++records_;
     if (++term.documents == 1 && is_ordered_) ordered_.insert(ordered(id));
@@ -61,13 +66,16 @@ void Dictionary::unpost(TermId id, DocId doc) {
     Term& term = terms_.edit(id);
     if (!term.postings.remove(doc, posting_bytes_)) return;
     --records_;
+    KEEL_DCHECK((term.documents == 1) == (term.postings.estimated_size() == 0));  // invariant 1
     if (--term.documents != 0) return;
+    KEEL_DCHECK(ordered_.contains(ordered(id)) == is_ordered_);  // invariant 2
     if (is_ordered_) ordered_.erase(ordered(id));
     if (term.references == 0) names_.remove(id);
 }
 
 void Dictionary::release(TermId id) {
     Term& term = terms_.edit(id);
+    KEEL_DCHECK(term.references != 0);  // invariant 1
     if (--term.references == 0 && term.documents == 0) names_.remove(id);
 }
 

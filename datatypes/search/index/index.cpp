@@ -6,6 +6,7 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/search/index/reader.h"
 #include "datatypes/search/text/tokenizer.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
@@ -31,6 +32,13 @@ std::vector<std::string> disjoint_prefixes(std::vector<std::string> all) {
     return kept;
 }
 
+[[maybe_unused]] bool survives_a_snapshot(const Definition& definition) {
+    const std::vector<std::string> arguments = definition.to_arguments();
+    const Result<DefinitionRequest> parsed = parse_create(std::vector<Bytes>{arguments.begin(), arguments.end()});
+    return parsed && parsed->definition.fields.size() == definition.fields.size() &&
+           parsed->definition.to_arguments() == arguments;
+}
+
 }  // namespace
 
 Index::Index(Keyspace& keyspace, const Database& db, LazyFree& lazy_free, Definition definition)
@@ -40,7 +48,9 @@ Index::Index(Keyspace& keyspace, const Database& db, LazyFree& lazy_free, Defini
       lazy_free_(lazy_free),
       schema_(std::make_shared<const Schema>(std::move(definition))),
       prefixes_(disjoint_prefixes(schema_->definition().prefixes)),
-      contents_(std::make_unique<Contents>(schema_, synonyms_, lazy_free)) {}
+      contents_(std::make_unique<Contents>(schema_, synonyms_, lazy_free)) {
+    KEEL_DCHECK(survives_a_snapshot(schema_->definition()));  // invariants 1 and 2 of Definition
+}
 
 // ---- State
 
@@ -102,9 +112,11 @@ void Index::start_scan() {
 
 void Index::interrupt_readers() {
     for (Reader* const reader : readers_) reader->interrupt();
+    KEEL_CHECK(!is_frozen());  // invariant 2: the caller is about to change the contents
 }
 
 void Index::finish_job() {
+    KEEL_DCHECK(!is_frozen());  // invariant 2
     if (job_ != nullptr) std::exchange(job_, nullptr)->steps.finish();
 }
 
@@ -122,6 +134,7 @@ std::uint64_t Index::digest() const {
 }
 
 void Index::extend(Definition definition, bool scans) {
+    KEEL_DCHECK(survives_a_snapshot(definition));  // invariants 1 and 2 of Definition
     digest_.reset();
     interrupt_readers();
     finish_job();
@@ -202,6 +215,7 @@ void Index::extract(const Entry& entry, const ValueRef& value) {
 }
 
 void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
+    KEEL_DCHECK(!is_frozen());  // invariant 2
     if (urgency == Urgency::now && job_ != nullptr && contents_->keys().name(job_->doc) == key) finish_job();
     DocId doc = contents_->keys().find(key).value_or(kNoDoc);
     if (job_ != nullptr && job_->doc == doc) return postpone_job(key);
@@ -227,6 +241,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
         for (Reader* const reader : readers_) reader->before_apply(doc, entry, record_.is_live);
     }
     if (!is_sliced) return contents_->apply(doc, record_).finish();
+    KEEL_DCHECK(job_ == nullptr);  // invariant 1: no document stays half applied
     job_ = std::make_unique<Job>(Job{doc, std::exchange(record_, {})});
     for (FieldValues& values : job_->record.fields) values.detach();
     job_->steps = contents_->apply(doc, job_->record);

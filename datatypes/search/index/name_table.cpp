@@ -2,6 +2,7 @@
 #include "datatypes/search/index/name_table.h"
 
 #include "datatypes/encodings/hash.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
@@ -44,6 +45,7 @@ NameTable::Id NameTable::find_or_add(Bytes name) {
     if (free_.size() > kMaxUnusedIds) {
         id = free_.front();
         free_.pop_front();
+        KEEL_DCHECK(find(this->name(id)) != id);  // the invariant: only a free id is reused
     } else {
         ++end_;
     }
@@ -56,6 +58,7 @@ NameTable::Id NameTable::find_or_add(Bytes name) {
 }
 
 void NameTable::remove(Id id) {
+    KEEL_DCHECK(find(name(id)) == id);  // the invariant: an id becomes free once
     const Item item = std::move(items_.edit(id));
     Link* at = &buckets_.edit(bucket_of(item.hash));
     while (*at != id + 1) at = &items_.edit(*at - 1).next;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/number_buckets.h"
 
+#include <cmath>
 #include <limits>
 
 #include "datatypes/encodings/prefetch.h"
@@ -37,6 +38,7 @@ void NumberBuckets::split(Bucket& full, bool is_last) {
     auto lower = std::make_unique<Bucket>();
     full.size = 0;
     for (std::uint32_t i = 0; i < kCapacity; ++i) (i <= bound ? *lower : full).append(pairs[i]);
+    KEEL_DCHECK(!buckets_.contains(pairs[bound]));  // invariant 1: the new bound is below the old one
     buckets_.emplace(pairs[bound], std::move(lower));
 }
 
@@ -44,6 +46,8 @@ void NumberBuckets::insert(double value, DocId doc) {
     if (buckets_.empty())
         buckets_.emplace(Pair{std::numeric_limits<double>::infinity(), kNoDoc}, std::make_unique<Bucket>());
     const auto at = buckets_.lower_bound({value, doc});
+    KEEL_DCHECK(at != buckets_.end() && !std::isnan(value));  // invariant 1
+    KEEL_DCHECK(!at->second->contains({value, doc}));         // invariant 2
     at->second->append({value, doc});
     ++size_;
     if (at->second->size == kCapacity) split(*at->second, at->first.doc == kNoDoc);
@@ -54,6 +58,7 @@ void NumberBuckets::change(double from, double to, DocId doc) {
     const auto source = buckets_.lower_bound({from, doc});
     prefetch_between(source->second.get(), source->second->values);
     Bucket& target = *buckets_.lower_bound({to, doc})->second;
+    KEEL_DCHECK(!std::isnan(to) && (from == to || !target.contains({to, doc})));  // invariants 1 and 2
     const bool has_room = target.size + 1 < kCapacity;
     if (has_room) target.append({to, doc});
     size_ += has_room ? 1 : 0;
@@ -68,7 +73,7 @@ void NumberBuckets::erase_from(Buckets::iterator at, double value, DocId doc) {
     const DocId* found = bucket.docs;
     for (const DocId* const end = found + bucket.size;; ++found) {
         found = std::find(found, end, doc);
-        KEEL_CHECK(found != end);
+        KEEL_CHECK(found != end);  // invariant 1
         if (bucket.values[found - bucket.docs] == value) break;
     }
     --size_;

@@ -49,6 +49,12 @@ class NumberBuckets {
         DocId docs[kCapacity];
         double values[kCapacity];
 
+        [[nodiscard]] bool contains(Pair pair) const {
+            for (std::uint32_t i = 0; i < size; ++i) {
+                if (docs[i] == pair.doc && values[i] == pair.value) return true;
+            }
+            return false;
+        }
         void append(Pair pair) {
             docs[size] = pair.doc;
             values[size++] = pair.value;

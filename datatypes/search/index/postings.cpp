@@ -3,6 +3,8 @@
 
 #include <cstring>
 
+#include "protocol/base/check.h"
+
 namespace keel::search {
 
 namespace {
@@ -61,6 +63,16 @@ std::size_t Postings::chunk_of(DocId doc) const {
         bisect(second, chunks_.end(), [doc](const Chunk& chunk) { return chunk.first <= doc; }) - second);
 }
 
+bool Postings::is_sound(std::size_t at) const {
+    const auto precedes = [](const Chunk& one, const Chunk& next) {
+        return one.decode(one.end()[-1]) < next.decode(*next.begin());
+    };
+    const Chunk& chunk = chunks_[at];
+    return chunk.size != 0 && chunk.decode(*chunk.begin()).doc == chunk.first &&
+           (at == 0 || precedes(chunks_[at - 1], chunk)) &&
+           (at + 1 == chunks_.size() || precedes(chunk, chunks_[at + 1]));
+}
+
 void Postings::insert_chunks(std::size_t at, std::span<const Occurrence> occurrences, std::size_t& bytes) {
     const std::size_t max_count = occurrences.size() > kMaxEntries ? kMaxEntries / 2 + 1 : kMaxEntries;
     while (!occurrences.empty()) {
@@ -77,6 +89,7 @@ void Postings::insert_chunks(std::size_t at, std::span<const Occurrence> occurre
         std::ranges::transform(occurrences.first(count), chunk.edit(),
                                [&chunk](Occurrence one) { return (one.doc - chunk.first) << chunk.shift | one.place; });
         chunks_.insert(chunks_.begin() + at++, chunk);
+        KEEL_DCHECK(is_sound(at - 1));  // invariant 1
         occurrences = occurrences.subspan(count);
     }
 }
@@ -121,6 +134,7 @@ bool Postings::add(Occurrence occurrence, std::size_t& bytes) {
         std::uint32_t* const entries = chunk.edit();
         std::copy_backward(entries + position, entries + size, entries + size + 1);
         entries[position] = offset << chunk.shift | occurrence.place;
+        KEEL_DCHECK(previous < occurrence && is_sound(at));  // invariant 1
     }
     return previous.doc != occurrence.doc;
 }
@@ -148,6 +162,8 @@ bool Postings::remove(DocId doc, std::size_t& bytes) {
     }
     Chunk* const end = chunks_.begin() + last + 1;
     chunks_.erase(std::remove_if(chunks_.begin() + at, end, [](const Chunk& chunk) { return chunk.size == 0; }), end);
+    KEEL_DCHECK(at >= chunks_.size() || is_sound(at));                                           // invariant 1
+    KEEL_DCHECK(at + 1 >= chunks_.size() || (is_sound(at + 1) && chunks_[at + 1].first > doc));  // invariant 2
     if (at + 1 < chunks_.size() && chunks_[at].size + chunks_[at + 1].size == kMaxEntries / 2)
         rewrite(at, 2, nullptr, bytes);
     if (chunks_.empty()) chunks_.clear();  // which frees the array

@@ -66,6 +66,8 @@ class Postings {
 
     // The last one that begins at or before `doc`, or else the first.
     [[nodiscard]] std::size_t chunk_of(DocId doc) const;
+    // Whether the chunk has invariant 1, and is in order with its neighbors.
+    [[nodiscard]] bool is_sound(std::size_t at) const;
     void insert_chunks(std::size_t at, std::span<const Occurrence> occurrences, std::size_t& bytes);
     void rewrite(std::size_t at, std::size_t count, const Occurrence* added, std::size_t& bytes);
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/reader.h"
 
+#include "protocol/base/check.h"
+
 namespace keel::search {
 
 std::shared_ptr<const KeyLoad> start_load(const Keyspace& keyspace, const Entry* entry) {
@@ -21,7 +23,8 @@ Reader::Reader(std::shared_ptr<Index> index, bool keeps_copies)
       now_(index_->keyspace_.now()),
       end_(contents().keys().end()),
       keeps_copies_(keeps_copies) {
-    KEEL_CHECK(index_->is_current());
+    KEEL_CHECK(index_->is_current());          // invariant 1 of Index, and 2 of Contents
+    KEEL_DCHECK(!contents().has_stray_ids());  // invariant 3 of Contents
     index_->readers_.push_back(this);
     ++index_->frozen_readers_;
 }
@@ -35,6 +38,7 @@ Reader::~Reader() {
 Status Reader::status() const { return index_->is_dropped() ? no_such_index(schema_->definition().name) : status_; }
 
 void Reader::unfreeze() {
+    KEEL_DCHECK(!is_frozen_ || index_->is_frozen());  // invariant 2 of Index
     if (std::exchange(is_frozen_, false)) --index_->frozen_readers_;
 }
 
@@ -87,6 +91,7 @@ void Reader::before_change(DocId doc, const Entry* entry) {
 }
 
 void Reader::before_apply(DocId doc, const Entry* entry, bool stays_live) {
+    KEEL_DCHECK(!is_frozen_);  // invariant 2 of Index
     if (doc >= end_ || !status_) return;
     before_change(doc, entry);
     applied_.set(doc, true);
@@ -148,6 +153,7 @@ void Reader::prefetch(std::span<const DocId> docs) {
 }
 
 Result<Document> Reader::open(DocId doc) {
+    KEEL_DCHECK(status_.has_value());  // the invariant of Execution
     const auto load = loads_.extract(doc);
     if (changed_.has(doc)) {
         const auto copy = copies_.find(doc);

@@ -8,6 +8,7 @@
 
 #include "datatypes/encodings/hash.h"
 #include "datatypes/zset/geo.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 
 namespace keel::search {
@@ -136,7 +137,9 @@ Schema::Schema(Definition definition)
         paths_.emplace_back(field.identifier, definition_.is_json);
     }
     if (definition_.filter.empty()) return;
-    filter_ = *DocumentFilter::parse(definition_.filter);
+    auto filter = DocumentFilter::parse(definition_.filter);
+    KEEL_CHECK(filter.has_value());  // invariant 2 of Definition
+    filter_ = *std::move(filter);
     for (const std::string& name : filter_->property_names()) filter_paths_.push_back(path_of(name));
 }
 

@@ -2,6 +2,7 @@
 #include "datatypes/search/index/vector_index.h"
 
 #include "datatypes/encodings/hash.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
@@ -166,6 +167,8 @@ Steps VectorIndex::link_last() {
     }
     sample_error(placement, owner.error);
     const hnsw::NodeId node = graph.add(placement.point.data(), placement.level);
+    // The invariant: writes during the search have changed the node's id at most.
+    KEEL_DCHECK(node + 1 == graph.size() && unlinked_.owner(*linking_node_).doc == owner.doc);
     linked_.assign(node, owner);
     hnsw::attach(graph, node, placement);
     unlinked_.remove(*std::exchange(linking_node_, std::nullopt));
@@ -176,7 +179,11 @@ bool VectorIndex::link_step() {
         if (saved_ == nullptr && pending_count() == 0) return false;
         linking_ = saved_ != nullptr ? saved_->restore(linked_.graph, options_.ef_construction) : link_last();
     }
+    [[maybe_unused]] const hnsw::NodeId linked = linked_.graph.size();
+    [[maybe_unused]] const hnsw::NodeId unlinked = unlinked_.graph.size();
     if (!linking_.step()) saved_.reset();
+    // The invariant: a node only moves to the end of the linked ones.
+    KEEL_DCHECK(linked_.graph.size() >= linked && linked_.graph.size() + unlinked_.graph.size() == linked + unlinked);
     return true;
 }
 

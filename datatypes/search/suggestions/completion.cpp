@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "datatypes/search/text/tokenizer.h"
+#include "protocol/base/check.h"
 
 namespace keel::suggestions {
 namespace {
@@ -67,6 +68,7 @@ Completion::Completion(const SuggestionSet& set, Bytes prefix) : root_(set.root(
 
 void Completion::push(const Node* node, bool is_subtree, bool is_fuzzy) {
     if (node == nullptr) return;
+    KEEL_DCHECK(node->subtree.max_score >= node->score);  // invariant 3 of SuggestionSet
     const Bounds bounds = is_subtree ? node->subtree : node->own_bounds();
     // A difference in length moves a rank toward 0, which improves a negative one.
     const int difference = bounds.max_score >= 0
@@ -131,6 +133,7 @@ Steps Completion::add_fuzzy_matches() {
 std::optional<Completion::Match> Completion::advance() {
     const Part best = queue_.top();
     queue_.pop();
+    KEEL_DCHECK(queue_.empty() || queue_.top().node != best.node);  // invariant 1
     if (!best.is_subtree) return Match{best.node, best.rank};
     push(best.node, false, best.is_fuzzy);
     push(best.node->left, true, best.is_fuzzy);

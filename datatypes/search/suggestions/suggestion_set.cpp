@@ -7,6 +7,7 @@
 #include "datatypes/extension/extension.h"
 #include "datatypes/search/suggestions/type.h"
 #include "datatypes/search/text/tokenizer.h"
+#include "protocol/base/check.h"
 #include "protocol/base/size_class.h"
 #include "protocol/base/utf8.h"
 
@@ -35,9 +36,13 @@ Node* make_node(Bytes text, float score, Bytes payload) {
 }
 
 Node* update_bounds(Node* node) {
+    KEEL_DCHECK(node->left == nullptr || node->left->order() < node->order());    // invariant 1
+    KEEL_DCHECK(node->right == nullptr || node->order() < node->right->order());  // invariant 1
+    KEEL_DCHECK(!std::isnan(node->score));                                        // invariant 3
     Bounds bounds = node->own_bounds();
     for (const Node* const child : {node->left, node->right}) {
         if (child == nullptr) continue;
+        KEEL_DCHECK(child->priority <= node->priority);  // invariant 2
         bounds = {std::max(bounds.max_score, child->subtree.max_score),
                   std::min(bounds.min_length, child->subtree.min_length),
                   std::max(bounds.max_length, child->subtree.max_length),

@@ -21,7 +21,9 @@ const DefinitionRecord* DefinitionTable::find(const DefinitionKey& key) const {
 
 bool DefinitionTable::is_newer(const DefinitionRecord& record) const {
     const DefinitionRecord* const known = find(record.key);
-    return known == nullptr || record.supersedes(*known);
+    if (known == nullptr) return true;
+    KEEL_DCHECK(*known == record || known->supersedes(record) != record.supersedes(*known));  // invariant 2
+    return record.supersedes(*known);
 }
 
 DefinitionRecords DefinitionTable::page(const DefinitionKey& first, std::size_t max_records) const {

@@ -29,6 +29,7 @@ std::optional<PullSchedule::Request> PullSchedule::next_request(std::int64_t now
     if (!current_) {
         const auto next = std::ranges::min_element(peers_, {}, start_us);
         if (next == peers_.end() || start_us(*next) > now_us) return std::nullopt;
+        KEEL_DCHECK(next->second.digest != 0 && next->second.digest != own_digest_);  // invariant 2
         current_ = Request{next->first};
     }
     is_waiting_ = true;
@@ -36,7 +37,7 @@ std::optional<PullSchedule::Request> PullSchedule::next_request(std::int64_t now
 }
 
 void PullSchedule::handle_page(const DefinitionRecords& page, std::uint64_t own_digest, std::int64_t now_us) {
-    KEEL_CHECK(is_waiting_ && current_);
+    KEEL_CHECK(is_waiting_ && current_);  // invariant 1
     own_digest_ = own_digest;
     if (page.empty() || page.back().key < current_->first) {
         Peer& peer = end_pull(now_us);
@@ -57,7 +58,7 @@ bool PullSchedule::handle_failure(Bytes error, std::int64_t now_us) {
 
 PullSchedule::Peer& PullSchedule::end_pull(std::int64_t now_us) {
     constexpr std::int64_t kPauseUs = 500'000;
-    KEEL_CHECK(is_waiting_ && current_);
+    KEEL_CHECK(is_waiting_ && current_);  // invariant 1
     Peer& peer = peers_[current_->node];
     peer.next_pull_us = now_us + kPauseUs;
     cancel();
