@@ -9,6 +9,9 @@
 
 namespace keel {
 
+// In a digest, a spelling dictionary is named like a search index, with this suffix.
+inline constexpr Bytes kDictionarySuffix = " (dictionary)";
+
 struct KeyDigest {
     int db;
     Bytes name;

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "datatypes/digest/digest_sink.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/saved_indexes.h"
 #include "datatypes/search/shared_definitions.h"
@@ -64,7 +65,7 @@ void SavedDefinitions::digest(DigestVisitor visit) const {
     }
     for (const std::string& words : save_dictionaries(keyspace_)) {
         const SavedIndex saved = SavedIndex::parse(words);
-        visit(kDictionaries, fmt::format("{} {} (dictionary)", saved.db, saved.name), words);
+        visit(kDictionaries, fmt::format("{} {}{}", saved.db, saved.name, kDictionarySuffix), words);
     }
 }
 

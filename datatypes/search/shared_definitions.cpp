@@ -36,20 +36,10 @@ SharedDefinitions::SharedDefinitions(Keyspace& keyspace) : keyspace_(keyspace), 
     catalog_.shared = this;
 }
 
-SharedDefinitions::~SharedDefinitions() {
-    keyspace_.remove_observer(*this);
-    catalog_.shared = nullptr;
-}
+SharedDefinitions::~SharedDefinitions() { catalog_.shared = nullptr; }
 
 SharedDefinitions* SharedDefinitions::of(const Keyspace& keyspace) {
     return keyspace.search == nullptr ? nullptr : keyspace.search->shared;
-}
-
-void SharedDefinitions::put(const DefinitionRecord& record) {
-    table_.put(record);
-    if (std::exchange(is_observing_, true)) return;
-    keyspace_.changes.report(ChangeCause::command);
-    keyspace_.add_observer(*this, {.prefix = "\xff\xff"});  // only for flushes, so any rare prefix will do
 }
 
 // The records of databases that this node lacks are kept for other nodes, and are forgotten with the last database.
@@ -98,7 +88,7 @@ std::string SharedDefinitions::body_in_catalog(const DefinitionKey& key) const {
 
 void SharedDefinitions::record_change(const DefinitionKey& key, const DefinitionVersion& version, bool skips_scan) {
     if (key.db >= keyspace_.count()) return;
-    if (const auto next = table_.successor(key, body_in_catalog(key), version, skips_scan)) put(*next);
+    if (const auto next = table_.successor(key, body_in_catalog(key), version, skips_scan)) table_.put(*next);
 }
 
 // The counter is at least the time, so a new index supersedes a tombstone that only an absent node has.
@@ -134,7 +124,7 @@ void SharedDefinitions::flush(Context& cx, int db, bool has_slots, const std::fu
     const DefinitionRecords tombstones = table_.after_flush(db, has_slots);
     clear();
     if (tombstones.empty()) return;
-    for (const DefinitionRecord& record : tombstones) put(record);
+    for (const DefinitionRecord& record : tombstones) table_.put(record);
     std::vector<std::string> words{cx.args.words().begin(), cx.args.words().end()};
     words.front() = db < 0 ? "FLUSHALL" : "FLUSHDB";
     cx.effects.replicate_as(cx.db().index(), std::move(words));
@@ -194,7 +184,7 @@ void SharedDefinitions::replay(const DefinitionRecords& records) {
                 case DefinitionKind::dictionary: apply_dictionary(record); break;
             }
         }
-        put(record);
+        table_.put(record);
     }
     for (const auto& [db, names] : changed_indexes) {
         const auto end = table_.all().lower_bound({db, DefinitionKind::dictionary});
@@ -205,7 +195,7 @@ void SharedDefinitions::replay(const DefinitionRecords& records) {
 }
 
 void SharedDefinitions::load(const DefinitionRecords& records) {
-    for (const DefinitionRecord& record : records) put(record);
+    for (const DefinitionRecord& record : records) table_.put(record);
 }
 
 void SharedDefinitions::merge(DefinitionRecords records, Effects& effects) {

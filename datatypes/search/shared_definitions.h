@@ -17,10 +17,10 @@
 
 #include <functional>
 
-#include "datatypes/keyspace/key_observer.h"
 #include "datatypes/search/versions/definition_table.h"
 
 namespace keel {
+class Database;
 class Effects;
 class Keyspace;
 struct Context;
@@ -34,7 +34,7 @@ inline constexpr Bytes kMergeCommand = "FT._MERGE";
 // The name of the table's digest in a node's profile.
 inline constexpr Bytes kDigestSetting = "search-definitions";
 
-class SharedDefinitions final : private KeyObserver {
+class SharedDefinitions {
   public:
     // Sets Catalog::shared.
     explicit SharedDefinitions(Keyspace& keyspace);
@@ -75,11 +75,6 @@ class SharedDefinitions final : private KeyObserver {
     std::function<bool()> awaits_definitions;
 
   private:
-    void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
-                      ChangeCause /*cause*/) override {}
-    void on_reset(const Database& db) override { forget(db); }
-
-    void put(const DefinitionRecord& record);
     void record_change(const DefinitionKey& key, const DefinitionVersion& version, bool skips_scan);
     [[nodiscard]] std::string body_in_catalog(const DefinitionKey& key) const;
     [[nodiscard]] std::string alias_body(int db, Bytes index) const;
@@ -92,7 +87,6 @@ class SharedDefinitions final : private KeyObserver {
     Catalog& catalog_;
     DefinitionTable table_;
     bool has_unversioned_ = true;
-    bool is_observing_ = false;
 };
 
 // The index that has this name or alias according to the records of one database. Null if there is none.

@@ -6,10 +6,8 @@
 #include <array>
 #include <string>
 
-#include "datatypes/search/saved_indexes.h"
 #include "persistence/aof/rewrite.h"
 #include "persistence/rdb/dump.h"
-#include "persistence/rdb/format.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/request_writer.h"
@@ -43,6 +41,30 @@ bool follows_own_rewrite(FileSystem& files, const std::string& directory, const 
     return false;
 }
 
+Status write_part_value(BaseWriter& out, const PartField& field, Bytes value) {
+    const auto write = [&out](std::span<const Bytes> arguments) {
+        std::string text;
+        append_request(text, arguments);
+        out.write(text);
+    };
+    if (field.to_command != nullptr)
+        field.to_command(value, write);
+    else
+        write(std::array<Bytes, 2>{"PING", std::string{field.name}.append(" ").append(value)});
+    return out.status();
+}
+
+// The functions come first. Module data has no command.
+Status write_part_fields(BaseWriter& out, const rdb::SnapshotPlan& plan) {
+    for (const bool functions : {true, false}) {
+        for (const rdb::SnapshotPlan::SavedField& saved : plan.fields) {
+            if ((saved.field.kind == FieldKind::function) != functions || is_module(saved.field.kind)) continue;
+            KEEL_TRY(saved.values.each([&](Bytes value) { return write_part_value(out, saved.field, value); }));
+        }
+    }
+    return {};
+}
+
 }  // namespace
 
 Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& settings, std::int64_t now_s) {
@@ -58,28 +80,8 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
         append_request(text, words);
         out.write(text);
     };
-    // As a PING, which a server without search ignores.
-    const auto write_index_field = [&](Bytes name, Bytes value) {
-        write({"PING", std::string{name}.append(" ").append(value)});
-    };
-    stream.graph_sink = [&](Bytes chunk) {
-        write_index_field(search::kGraphField, chunk);
-        return out.status();
-    };
-    for (const std::string& code : stream.plan().libraries) write({"FUNCTION", "LOAD", code});
-    for (const auto& [name, record] : stream.plan().facts) {
-        if (name == rdb::kSlotMigrationField) write({"PING", std::string{rdb::kSlotMigrationPrefix} + record});
-        if (search::is_index_field(name)) write_index_field(name, record);
-    }
-    const auto write_site_part = [&](Bytes part) {
-        std::vector<Bytes> arguments;
-        make_site_apply(part, arguments);
-        text.clear();
-        append_request(text, arguments);
-        out.write(text);
-        return out.status();
-    };
-    KEEL_TRY(stream.plan().site.each(write_site_part));
+    KEEL_TRY(write_part_fields(out, stream.plan()));
+    stream.stepped_sink = [&out](Bytes name, Bytes value) { return write_part_value(out, {.name = name}, value); };
     int selected = -1;
     KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {
         if (key.header.db != selected) write({"SELECT", integer_text(selected = key.header.db)});

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Writes the base file of an AOF: an RDB snapshot, or FUNCTION LOAD, SELECT and one RESTORE per key.
+// Writes the base file of an AOF: an RDB snapshot, or the commands of the DatasetParts, SELECT and one RESTORE per key.
 #pragma once
 
 #include <cstdint>

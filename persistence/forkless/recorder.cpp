@@ -4,8 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "datatypes/search/saved_indexes.h"
-
 namespace keel::forkless {
 
 namespace {
@@ -55,8 +53,8 @@ Recorder::Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_b
           side_chunks_.push_back(std::move(chunk));
       }) {
     for (const auto& database : stream.plan().databases) scans_.emplace_back(*this, database.db);
-    if (stream.plan().has_indexes)
-        graph_steps_ = search::save_graphs(keyspace, [this](Bytes chunk) { tape_.add_graph_chunk(chunk); });
+    if (!stream.plan().has_stepped_fields) return;
+    part_steps_ = keyspace.parts.save_in_steps([this](Bytes field, Bytes value) { tape_.add_field(field, value); });
 }
 
 Recorder::~Recorder() {
@@ -81,9 +79,9 @@ bool Recorder::step() {
         shared_bytes_ -= shared_.front().pinned_value().text.size();
         shared_.pop_front();
     }
-    if (!graph_steps_.has_ended()) {
+    if (!part_steps_.has_ended()) {
         if (stream_.queued_bytes() >= read_ahead_bytes_) return false;
-        if (graph_steps_.step()) return true;
+        if (part_steps_.step()) return true;
         tape_.flush();
         append_side_tape();
     } else if (current_.empty() && !(urgent_.empty() && queued_.empty())) {

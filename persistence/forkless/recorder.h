@@ -6,7 +6,7 @@
 //                                         `─ large value: pin ─> in steps ─^
 //
 // A value must be contiguous on the tape. While a large one is being recorded, small ones go to a side tape, which follows it.
-// So they do while the graphs of search indexes are recorded, which must precede all keys.
+// So they do while the stepped fields of DatasetParts, such as the graphs of search indexes, are recorded before all keys.
 //
 // Invariants:
 //   1. Each key of the moment is recorded once, or is pinned until it is.
@@ -90,7 +90,7 @@ class Recorder {
     void begin_next_pinned();
     void end_current();
     void append_side_tape();
-    [[nodiscard]] TapeWriter& free_tape() { return current_.empty() && graph_steps_.has_ended() ? tape_ : side_tape_; }
+    [[nodiscard]] TapeWriter& free_tape() { return current_.empty() && part_steps_.has_ended() ? tape_ : side_tape_; }
 
     Keyspace& keyspace_;
     TapeStream& stream_;
@@ -110,7 +110,7 @@ class Recorder {
     PinnedKeys current_;  // at most one
     PinnedKeys shared_;   // large strings that the sink has yet to read
     Steps current_steps_;
-    Steps graph_steps_;
+    Steps part_steps_;
     bool has_ended_ = false;
 };
 

@@ -66,6 +66,11 @@ void TapeWriter::add_cold_key(const rdb::SavedKey& key, cold::View value, const 
     if (chunk_.memory_bytes >= 4 * chunk_bytes_) flush();
 }
 
+void TapeWriter::add_field(Bytes name, Bytes value) {
+    commit(write_text(write_text(put(TapeOp::field, 2 * kNumberBytes + name.size() + value.size()), name), value));
+    if (value.size() > chunk_bytes_) flush();
+}
+
 void TapeWriter::end_value() { put(TapeOp::end_of_value, 0); }
 
 void TapeWriter::end_tape() {

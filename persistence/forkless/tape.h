@@ -20,7 +20,7 @@
 
 namespace keel::forkless {
 
-enum class TapeOp : std::uint8_t { key, length, string, integer, squeezed, raw, block, cold, graph, end_of_value, end };
+enum class TapeOp : std::uint8_t { key, length, string, integer, squeezed, raw, block, cold, field, end_of_value, end };
 
 struct TapeChunk {
     std::unique_ptr<char[]> data;
@@ -42,8 +42,8 @@ class TapeWriter final : public Saver {
     // A key with its value.
     void add_cold_key(const rdb::SavedKey& key, cold::View value, const cold::Store& store);
     void end_value();
-    // In the place of a key: a chunk for SnapshotStream::graph_sink.
-    void add_graph_chunk(Bytes chunk) { put_text(TapeOp::graph, chunk); }
+    // In the place of a key: a value for SnapshotStream::stepped_sink.
+    void add_field(Bytes name, Bytes value);
     // Also flushes.
     void end_tape();
     void flush();
@@ -86,7 +86,8 @@ class TapeReader {
     // After TapeOp::key or cold. The name points into the chunk.
     [[nodiscard]] rdb::SavedKey read_key();
     [[nodiscard]] const cold::Ref& read_cold_value() { return *cold_++; }
-    [[nodiscard]] Bytes read_graph_chunk() { return read_text(); }
+    // After TapeOp::field: its name and its value.
+    [[nodiscard]] std::pair<Bytes, Bytes> read_field() { return {read_text(), read_text()}; }
     // After an operation of a value.
     void replay(TapeOp op, Saver& out);
 

@@ -98,8 +98,9 @@ Status TapeStream::each_key(KeyVisitor visit) {
     };
     ColdBatch cold_keys;
     for (auto op = next_op(); op && op != TapeOp::end; op = next_op()) {
-        if (op == TapeOp::graph) {
-            KEEL_TRY(graph_sink(reader_.read_graph_chunk()));
+        if (op == TapeOp::field) {
+            const auto [field, value] = reader_.read_field();
+            KEEL_TRY(stepped_sink(field, value));
             continue;
         }
         KEEL_CHECK(op == TapeOp::key || op == TapeOp::cold);

@@ -12,6 +12,8 @@
 
 namespace keel::rdb {
 
+// The name of the DatasetPart field that holds function libraries. Files have an opcode instead.
+inline constexpr Bytes kFunctionField = "function";
 // An auxiliary field for each record of the slot migration ledger (cluster/atomic/ledger.h).
 inline constexpr Bytes kSlotMigrationField = "keel-slot-migration";
 // In an AOF or a replication stream, such a record is the argument of a PING, behind this prefix.

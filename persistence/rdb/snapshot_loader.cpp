@@ -11,10 +11,9 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/extension/module_format.h"
+#include "datatypes/extension/module_items.h"
 #include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/keyspace/lazy_free.h"
-#include "datatypes/search/migration/module_data.h"
-#include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/value_loader.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
@@ -36,34 +35,19 @@ constexpr ErrorText kWrongSum{"the checksum is wrong: the file was damaged"};
 constexpr ErrorText kBehindEnd{"bytes follow behind the end"};
 constexpr ErrorText kOldFunction{"a library of functions is in the format of a release candidate of Redis 7.0"};
 
-Status load_search_data(Loader& in, std::uint64_t id, Keyspace& keyspace, Witness* witness) {
-    const ModuleLoader header{in, id};
-    std::vector<ModuleItem> items;
-    KEEL_TRY(read_module_items(in, header.name(), [&](ModuleItem&& item) {
-        if (header.name() != search::kValkeyIndexData) items.push_back(std::move(item));  // that includes all vectors
-    }));
-    for (const search::ConvertedField& field : search::convert_module_data(header.name(), header.version(), items)) {
-        if (witness != nullptr) {
-            witness->on_index_field(field.name, field.value);
-            continue;
-        }
-        if (field.was_temporary) search::warn_of_temporary(search::SavedIndex::parse(field.value).name);
-        KEEL_TRY(search::load_index_field(keyspace, field.name, field.value));
-    }
-    return {};
-}
+bool is_aux(FieldKind kind) { return !is_module(kind) && kind != FieldKind::function; }
 
 }  // namespace
 
-SnapshotLoader::SnapshotLoader(Reader& in, Keyspace& keyspace, LibrarySink& libraries, const SettingsView& settings,
-                               LoadOptions options)
-    : in_(in),
-      keyspace_(keyspace),
-      libraries_(libraries),
-      settings_(settings),
-      options_(options),
-      db_(&keyspace.db(0)) {
+SnapshotLoader::SnapshotLoader(Reader& in, Keyspace& keyspace, const SettingsView& settings, LoadOptions options)
+    : in_(in), keyspace_(keyspace), settings_(settings), options_(options), db_(&keyspace.db(0)) {
     in_.set_checksum(options.check_sum);
+    for (DatasetPart* const part : keyspace_.parts.all()) part->begin_load(mode());
+}
+
+LoadMode SnapshotLoader::mode() const {
+    if (options_.witness != nullptr) return LoadMode::trial;
+    return options_.replace ? LoadMode::merge : LoadMode::fresh;
 }
 
 SnapshotLoader::~SnapshotLoader() {
@@ -165,7 +149,6 @@ Status SnapshotLoader::read_opcode(Opcode code) {
 }
 
 Status SnapshotLoader::read_aux() {
-    constexpr std::size_t kMostFacts = 64;
     KEEL_TRY(const Bytes view, in_.string());
     std::string name{view};
     KEEL_TRY(const Bytes value, in_.string());
@@ -173,25 +156,32 @@ Status SnapshotLoader::read_aux() {
         active_times_.assign(value);
         return {};
     }
-    if (search::is_index_field(name)) {
-        if (options_.witness == nullptr)
-            return search::load_index_field(keyspace_, name, value);
-        options_.witness->on_index_field(name, value);
-        return {};
-    }
-    if (name == kSiteField) {
-        if (options_.witness != nullptr) return options_.witness->on_site_part(value);
-        return keyspace_.shared.state != nullptr ? keyspace_.shared.state->load(name, value) : Status{};
-    }
     has_place_ = has_place_ || name == "repl-id";
-    if (facts_.size() < kMostFacts || name == kSlotMigrationField) facts_.emplace_back(std::move(name), std::string{value});
+    return take_field(std::move(name), value);
+}
+
+Status SnapshotLoader::take_field(std::string name, Bytes value) {
+    constexpr std::size_t kMostFacts = 64;
+    DatasetPart* const part =
+        keyspace_.parts.find([&name](const PartField& field) { return field.name == name && is_aux(field.kind); });
+    if (part != nullptr) return load_into(*part, name, value);
+    KEEL_TRY(const bool is_taken, options_.witness != nullptr ? options_.witness->on_field(name, value) : Result<bool>{false});
+    if (!is_taken && facts_.size() < kMostFacts) facts_.emplace_back(std::move(name), std::string{value});
     return {};
+}
+
+Status SnapshotLoader::load_into(DatasetPart& part, Bytes field, Bytes value) const {
+    return mode() == LoadMode::trial ? part.check(field, value) : part.load(field, value);
 }
 
 Status SnapshotLoader::read_library() {
     KEEL_TRY(const Bytes code, in_.string());
     ++figures_.libraries;
-    return libraries_.add_library(code);
+    DatasetPart* const part =
+        keyspace_.parts.find([](const PartField& field) { return field.kind == FieldKind::function; });
+    if (part != nullptr) return load_into(*part, kFunctionField, code);
+    if (options_.witness != nullptr) options_.witness->on_library(code);
+    return {};
 }
 
 // Slots that were on their way to the server that wrote this: a name, then ranges of slots.
@@ -204,8 +194,7 @@ Status SnapshotLoader::read_slot_import() {
         KEEL_TRY(const std::uint64_t last, in_.length());
         record += fmt::format("{}{}-{}", i == 0 ? "" : ",", first, last);
     }
-    facts_.emplace_back(kSlotMigrationField, std::move(record));
-    return {};
+    return take_field(std::string{kSlotMigrationField}, record);
 }
 
 // What a module keeps beside all keys. Redis writes it for every module that is loaded, used or not.
@@ -217,11 +206,13 @@ Status SnapshotLoader::read_module_aux() {
     if (kind != static_cast<std::uint64_t>(ModulePart::unsigned_integer))
         return Error{fmt::format("data of the module '{}' is damaged", name)};
     KEEL_TRY(in_.length());  // whether it was written before or after the keys
-    if (!search::is_search_data(name)) return skip_module_data(name, from);
-    // In a file of keel, it repeats a part of the auxiliary fields.
-    if (std::ranges::any_of(facts_, [](const auto& fact) { return fact.first == "keel-ver"; }))
-        return read_module_items(in_, name, [](ModuleItem&& /*item*/) {});
-    return load_search_data(in_, id, keyspace_, options_.witness);
+    const bool is_from_keel = std::ranges::any_of(facts_, [](const auto& fact) { return fact.first == "keel-ver"; });
+    const ModuleRecord record{.in = in_, .id = id, .is_from_keel = is_from_keel, .mode = mode()};
+    DatasetPart* const part =
+        keyspace_.parts.find([&name](const PartField& field) { return field.name == name && is_module(field.kind); });
+    if (part != nullptr) return part->load_module(record);
+    KEEL_TRY(const bool is_taken, options_.witness != nullptr ? options_.witness->on_module(record) : Result<bool>{false});
+    return is_taken ? Status{} : skip_module_data(name, from);
 }
 
 // What modules keep at the key that comes next. Each of them says whether a reader without it may pass it over.
@@ -267,9 +258,13 @@ Status SnapshotLoader::end() {
         checksum_held_ = options_.check_sum && told != 0;
         if (checksum_held_ && told != expected) return kWrongSum;
     }
-    if (options_.more_may_follow) return {};
-    KEEL_TRY(const bool nothing_left, in_.at_end());
-    return nothing_left ? Status{} : Status{kBehindEnd};
+    if (!options_.more_may_follow) {
+        KEEL_TRY(const bool nothing_left, in_.at_end());
+        if (!nothing_left) return kBehindEnd;
+    }
+    if (mode() == LoadMode::trial) return {};
+    for (DatasetPart* const part : keyspace_.parts.all()) part->end_load();
+    return {};
 }
 
 // ---- Keys ----

@@ -2,7 +2,7 @@
 //
 // Reads a whole file into a keyspace, in steps, so that whoever loads can answer others in between.
 //
-//     SnapshotLoader loader{reader, keyspace, libraries, options};
+//     SnapshotLoader loader{reader, keyspace, settings, options};
 //     do { KEEL_TRY(const bool done, loader.step(1 << 20)); } while (!done);
 //
 //     Header -> Body -> Done          an error ends it: what was loaded so far stays in the keyspace
@@ -13,7 +13,7 @@
 //   1. A key is in the keyspace, or shown to the witness, only after its whole value was read and found sound.
 //   2. An error names the offset, the key if there is one, and the reason.
 //   3. Keys wait in small groups before they are looked up and inserted; after an error or the end none waits.
-//   4. What modules keep beside keys is passed over and listed in skipped(). A key whose value is a module's is an error:
+//   4. Module data that no DatasetPart takes is passed over and listed in skipped(). A key whose value is a module's is an error:
 //      it would be gone with the next save.
 #pragma once
 
@@ -32,13 +32,6 @@
 
 namespace keel::rdb {
 
-// Who takes the libraries of functions that a file holds.
-class LibrarySink {
-  public:
-    virtual ~LibrarySink() = default;
-    virtual Status add_library(Bytes code) = 0;
-};
-
 // A key as it stands in a file.
 struct StoredKey {
     int db;
@@ -56,10 +49,11 @@ class Witness {
   public:
     virtual ~Witness() = default;
     virtual Status on_key(const StoredKey& key) = 0;
-    // An AUX field of a search index (datatypes/search/saved_indexes.h).
-    virtual void on_index_field(Bytes /*name*/, Bytes /*value*/) {}
-    // A part of the SiteState (datatypes/keyspace/shared_keys.h).
-    virtual Status on_site_part(Bytes /*part*/) { return {}; }
+    // These get what no DatasetPart of the keyspace takes. False: the field is one of facts(), or the module's record
+    // has not been read.
+    virtual Result<bool> on_field(Bytes /*name*/, Bytes /*value*/) { return false; }
+    virtual Result<bool> on_module(const ModuleRecord& /*record*/) { return false; }
+    virtual void on_library(Bytes /*code*/) {}
 };
 
 struct LoadOptions {
@@ -84,8 +78,7 @@ struct LoadTrouble {
 
 class SnapshotLoader {
   public:
-    SnapshotLoader(Reader& in, Keyspace& keyspace, LibrarySink& libraries, const SettingsView& settings,
-                   LoadOptions options);
+    SnapshotLoader(Reader& in, Keyspace& keyspace, const SettingsView& settings, LoadOptions options);
     ~SnapshotLoader();
     SnapshotLoader(const SnapshotLoader&) = delete;
     SnapshotLoader& operator=(const SnapshotLoader&) = delete;
@@ -123,6 +116,9 @@ class SnapshotLoader {
     Status read_opcode(Opcode code);
     Status read_key(RdbTag tag);
     Status read_aux();
+    Status take_field(std::string name, Bytes value);
+    Status load_into(DatasetPart& part, Bytes field, Bytes value) const;
+    [[nodiscard]] LoadMode mode() const;
     Status read_library();
     Status read_slot_import();
     Status read_module_aux();
@@ -140,7 +136,6 @@ class SnapshotLoader {
 
     Reader& in_;
     Keyspace& keyspace_;
-    LibrarySink& libraries_;
     const SettingsView& settings_;
     LoadOptions options_;
     State state_ = State::header;

@@ -8,13 +8,10 @@
 #include <thread>
 
 #include "conf/settings/memory.h"
-#include "conf/settings/search.h"
 #include "datatypes/array/serde.h"
 #include "datatypes/core/active_times.h"
 #include "datatypes/core/newest_part.h"
 #include "datatypes/keyspace/namespace.h"
-#include "datatypes/search/migration/module_data.h"
-#include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/cold_keys.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -76,19 +73,33 @@ Result<RdbTag> tag_of_entry(const Entry& entry, const RdbDialect& dialect) {
     return RdbTag::string;
 }
 
-// As facts under the names of their module types. The snapshot writer turns them into records of module data.
-void add_redis_search_data(const Keyspace& keyspace, SnapshotPlan& plan) {
-    for (const auto& [name, save] : {std::pair{search::kRedisIndexData, &search::save_redis_indexes},
-                                     std::pair{search::kRedisDictionaryData, &search::save_redis_dictionaries}}) {
-        Writer record{plan.options};
-        save(keyspace, record);
-        if (!record.bytes().empty()) plan.facts.emplace_back(name, record.bytes());
-    }
+bool includes_field(const SnapshotContent& content, FieldKind kind) {
+    if (content.slots) return false;
+    if (kind == FieldKind::function) return !content.without_functions;
+    return kind == FieldKind::header || !content.without_keys;
 }
 
-Status pass_graphs(const Keyspace& keyspace, const std::function<Status(Bytes)>& sink) {
+SavedValues save_field(const DatasetPart& part, const PartField& field, const SettingsView& settings,
+                       const Writer::Options& options) {
+    if (!is_module(field.kind)) return part.save(field.name);
+    Writer record{options};
+    part.save_module(field.name, settings, record);
+    return record.bytes().empty() ? SavedValues{} : SavedValues{{std::string{record.bytes()}}};
+}
+
+void add_part_fields(const SnapshotContent& content, SnapshotPlan& plan) {
+    for (const DatasetPart* const part : content.keyspace.parts.all()) {
+        for (const PartField& field : part->fields()) {
+            if (field.kind == FieldKind::stepped || !includes_field(content, field.kind)) continue;
+            plan.fields.push_back({field, save_field(*part, field, content.settings, plan.options)});
+        }
+    }
+    std::ranges::stable_sort(plan.fields, {}, [](const SnapshotPlan::SavedField& saved) { return saved.field.kind; });
+}
+
+Status pass_stepped_fields(const Keyspace& keyspace, const std::function<Status(Bytes, Bytes)>& sink) {
     Status status;
-    Steps steps = search::save_graphs(keyspace, [&](Bytes chunk) { status = sink(chunk); });
+    Steps steps = keyspace.parts.save_in_steps([&](Bytes field, Bytes value) { status = sink(field, value); });
     while (steps.step() && status) {
     }
     return status;
@@ -128,28 +139,17 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
     const Snapshot& settings = content.settings.snapshot;
     const Snapshot::CompatibleWith form = content.form.value_or(settings.compatible_with);
     SnapshotPlan plan{.facts = content.facts,
-                      .libraries = content.libraries,
+                      .fields = {},
                       .databases = {},
                       .slots = content.slots,
                       .form = form,
                       .dialect = std::nullopt,
                       .age = age_for(content.settings.memory.policy),
                       .options = {.squeeze = settings.compression, .checksum = settings.checksum},
-                      .key_delay_us = settings.key_save_delay_us};
+                      .key_delay_us = settings.key_save_delay_us,
+                      .has_stepped_fields = includes_field(content, FieldKind::stepped)};
     if (!content.as_payloads) plan.dialect = dialect_for(form, content.keyspace);
-    if (!content.without_keys && !content.slots) {
-        if (const DatasetPart* const site = content.keyspace.shared.state) plan.site = site->save(kSiteField);
-        for (std::string& definition : search::save_definitions(content.keyspace)) {
-            plan.facts.emplace_back(search::kIndexField, std::move(definition));
-            plan.has_indexes = true;
-        }
-        if (std::string records = search::save_records(content.keyspace); !records.empty())
-            plan.facts.emplace_back(search::kRecordsField, std::move(records));
-        for (std::string& dictionary : search::save_dictionaries(content.keyspace))
-            plan.facts.emplace_back(search::kDictionaryField, std::move(dictionary));
-        if (content.settings.search.saves_for_redis && search::has_definitions(content.keyspace))
-            add_redis_search_data(content.keyspace, plan);
-    }
+    add_part_fields(content, plan);
     for (int i = 0; i < content.keyspace.count() && !content.without_keys; ++i) {
         const Database& db = content.keyspace.db(i);
         if (const std::uint64_t keys = count_keys(db, content.slots); keys != 0)
@@ -190,7 +190,7 @@ Status KeyspaceStream::each_key(KeyVisitor visit) {
             std::this_thread::sleep_for(std::chrono::microseconds{delay_us});
         return {};
     };
-    KEEL_TRY(plan().has_indexes ? pass_graphs(keyspace_, graph_sink) : Status{});
+    KEEL_TRY(plan().has_stepped_fields ? pass_stepped_fields(keyspace_, stepped_sink) : Status{});
     for (const SnapshotPlan::DatabaseSize& database : plan().databases) {
         Status status;
         std::size_t cold_keys = 0;

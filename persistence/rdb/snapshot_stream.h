@@ -29,10 +29,10 @@ struct SnapshotContent {
     const Keyspace& keyspace;
     const SettingsView& settings;
     std::vector<std::pair<std::string, std::string>> facts{};  // aux fields
-    std::vector<std::string> libraries{};                      // code of functions
     bool without_keys = false;                                 // the functions alone
+    bool without_functions = false;
     std::optional<Snapshot::CompatibleWith> form{};            // else as the settings say
-    std::optional<SlotFilter> slots{};                         // only their keys; for cluster mode
+    std::optional<SlotFilter> slots{};                         // only their keys, and no parts; for cluster mode
     bool as_payloads = false;                                  // each value in its own RDB version, as by DUMP
 };
 
@@ -44,9 +44,13 @@ struct SnapshotPlan {
         std::uint64_t keys;
         std::uint64_t keys_with_ttl;
     };
+    struct SavedField {
+        PartField field;
+        SavedValues values;
+    };
 
     std::vector<std::pair<std::string, std::string>> facts;
-    std::vector<std::string> libraries;
+    std::vector<SavedField> fields;       // of the DatasetParts, in the order of their kinds; without the stepped ones
     std::vector<DatabaseSize> databases;  // those with keys to save, in ascending order
     std::optional<SlotFilter> slots;
     Snapshot::CompatibleWith form;
@@ -54,8 +58,7 @@ struct SnapshotPlan {
     Age age;
     Writer::Options options;
     std::int32_t key_delay_us;  // rdb-key-save-delay
-    bool has_indexes = false;   // their definitions are among the facts
-    SavedValues site{};
+    bool has_stepped_fields;    // whether the stream asks the parts for them
 
     // How long to sleep after this many keys.
     [[nodiscard]] std::int64_t delay_after_us(std::uint64_t keys) const;
@@ -104,8 +107,8 @@ class SnapshotStream {
     // Runs `publish`, which replaces a file, unless the snapshot was cancelled. A cancellation waits until it returns.
     virtual Status commit(absl::FunctionRef<Status()> publish) { return publish(); }
 
-    // each_key() passes it the chunks of the vector indexes' graphs, before the keys.
-    std::function<Status(Bytes chunk)> graph_sink = [](Bytes) { return Status{}; };
+    // each_key() passes it the values of the stepped fields, before the keys.
+    std::function<Status(Bytes field, Bytes value)> stepped_sink = [](Bytes, Bytes) { return Status{}; };
 
   private:
     SnapshotPlan plan_;

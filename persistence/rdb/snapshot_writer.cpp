@@ -6,8 +6,6 @@
 #include <unordered_map>
 
 #include "datatypes/core/active_times.h"
-#include "datatypes/search/migration/module_data.h"
-#include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/format.h"
 
 namespace keel::rdb {
@@ -24,28 +22,15 @@ class SnapshotWriter {
         const RdbDialect& dialect = plan_.dialect.value();
         out_.raw(dialect.valkey_magic ? fmt::format("{}{:03}", kValkeyMagic, dialect.version)
                                       : fmt::format("{}{:04}", kRedisMagic, dialect.version));
-        for (const auto& [name, value] : plan_.facts) {
-            if (!search::is_search_data(name)) write_aux(name, value);
-        }
-        KEEL_TRY(write_site_state());
-        write_module_data(search::kRedisIndexData);
-        for (const std::string& code : plan_.libraries) {
-            put(Opcode::function2);
-            out_.string(code);
-        }
-        stream_.graph_sink = [this](Bytes chunk) {
-            put(Opcode::aux);
-            out_.string(search::kGraphField);
-            out_.length(chunk.size());  // links hardly compress
-            out_.raw(chunk);
-            return out_.status() ? Status{} : Status{out_.status().error()};
-        };
+        for (const auto& [name, value] : plan_.facts) write_aux(name, value);
+        KEEL_TRY(write_fields(/*after_keys=*/false));
+        stream_.stepped_sink = [this](Bytes name, Bytes value) { return write_value({name, FieldKind::stepped}, value); };
         KEEL_TRY(stream_.each_key([this](const SavedKey& key, SnapshotStream::SaveValue save_value) {
             write_key(key);
             save_value(out_);
             return out_.status() ? Status{} : Status{out_.status().error()};
         }));
-        write_module_data(search::kRedisDictionaryData);
+        KEEL_TRY(write_fields(/*after_keys=*/true));
         put(Opcode::end);
         out_.u64(out_.checksum());  // 0 without one
         out_.flush();
@@ -61,22 +46,36 @@ class SnapshotWriter {
         out_.string(value);
     }
 
-    Status write_site_state() {
-        return plan_.site.each([this](Bytes part) {
-            put(Opcode::aux);
-            out_.string(kSiteField);
-            out_.length(part.size());  // without LZF: most of a large journal is already compressed
-            out_.raw(part);
-            return out_.status() ? Status{} : Status{out_.status().error()};
-        });
+    Status write_fields(bool after_keys) {
+        for (const SnapshotPlan::SavedField& saved : plan_.fields) {
+            if ((saved.field.kind == FieldKind::module_after_keys) != after_keys) continue;
+            KEEL_TRY(saved.values.each([&](Bytes value) { return write_value(saved.field, value); }));
+        }
+        return {};
     }
 
-    void write_module_data(Bytes type) {
-        for (const auto& [name, record] : plan_.facts) {
-            if (name != type) continue;
-            put(Opcode::module_aux);
-            out_.raw(record);
+    Status write_value(const PartField& field, Bytes value) {
+        switch (field.kind) {
+            case FieldKind::header:
+            case FieldKind::aux: write_aux(field.name, value); break;
+            case FieldKind::uncompressed:
+            case FieldKind::stepped:
+                put(Opcode::aux);
+                out_.string(field.name);
+                out_.length(value.size());
+                out_.raw(value);
+                break;
+            case FieldKind::function:
+                put(Opcode::function2);
+                out_.string(value);
+                break;
+            case FieldKind::module_before_keys:
+            case FieldKind::module_after_keys:
+                put(Opcode::module_aux);
+                out_.raw(value);
+                break;
         }
+        return out_.status();
     }
 
     void select(int db) {

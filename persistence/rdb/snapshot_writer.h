@@ -2,10 +2,11 @@
 //
 // A whole file: what stands before, between and behind the values.
 //
-//     "REDIS0010" | aux fields | libraries | { select | resize | key | key | ... } for each database | end | checksum
+//     "REDIS0010" | aux fields | parts | { select | resize | key | key | ... } for each database | end | checksum
 //
 //     key:  [deadline] [idle or frequency] tag | name | value
 //
+// The parts are the data that is not a key (datatypes/keyspace/dataset_part.h); some module data follows the keys.
 // A forkless snapshot may select a database more than once; only the first time has a resize.
 #pragma once
 

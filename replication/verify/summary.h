@@ -25,10 +25,9 @@ namespace keel::repl::verify {
 
 // Function libraries are compared like the keys of this database.
 inline constexpr int kLibraryDb = -1;
-// A search index is there too, as "~DATABASE NAME". That sorts after the name of any library.
+// So are the items of other DatasetParts, such as a search index as "~DATABASE NAME". That sorts after any library.
 inline constexpr char kIndexMark = '~';
-// A dictionary is named like an index, with this suffix.
-inline constexpr Bytes kDictionarySuffix = " (dictionary)";
+using keel::kDictionarySuffix;
 
 struct KeyName {
     int db = 0;

@@ -11,7 +11,6 @@
 #include "datatypes/command/fanout.h"
 #include "datatypes/command/help.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "datatypes/search/shared_definitions.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "server/cluster/cluster_info.h"
@@ -263,7 +262,7 @@ Status ClusterCommands::reset(Context& cx) {
     // After the reply, a crash must not bring the old role back. A failed write is logged and retried.
     static_cast<void>(cluster->file().save_now());
     // A primary has no keys here, but must not carry search definitions or their tombstones into another cluster.
-    if (is_replica || !search::SharedDefinitions::of(deps_.keyspace)->table().all().empty()) flush_replicated_data();
+    if (is_replica || deps_.keyspace.parts.describe_keys()) flush_replicated_data();
     cx.reply().ok();
     return {};
 }

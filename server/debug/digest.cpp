@@ -5,7 +5,6 @@
 #include <openssl/sha.h>
 
 #include "datatypes/cold/store.h"
-#include "datatypes/search/saved_indexes.h"
 
 namespace keel {
 
@@ -81,8 +80,11 @@ Digest digest_of(const Keyspace& keyspace) {
             all.add(key.bytes());
         });
     }
-    for (const std::string& definition : search::save_definitions(keyspace)) all.add(definition);
-    for (const std::string& dictionary : search::save_dictionaries(keyspace)) all.add(dictionary);
+    for (const DatasetPart* const part : keyspace.parts.all()) {
+        part->digest([&all](const PartField& field, Bytes /*name*/, Bytes content) {
+            if (field.kind != FieldKind::function) all.add(content);  // Redis leaves them out
+        });
+    }
     return all;
 }
 

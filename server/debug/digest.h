@@ -46,7 +46,7 @@ class Digest final : public DigestSink {
     State state_{};
 };
 
-// Of all databases. O(data).
+// Of all databases and DatasetParts, except for the functions. O(data).
 [[nodiscard]] Digest digest_of(const Keyspace& keyspace);
 
 }  // namespace keel

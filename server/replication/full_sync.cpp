@@ -6,7 +6,6 @@
 #include "conf/settings/aof.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "server/core/role.h"
@@ -15,7 +14,6 @@
 #include "server/observers/watches.h"
 #include "server/replication/replicator.h"
 #include "server/replication/stream_applier.h"
-#include "server/script/scripting.h"
 #include "server/storage/append_log.h"
 #include "server/storage/snapshots.h"
 
@@ -52,13 +50,7 @@ void FullSync::stop() {
     receiver_.discard();
 }
 
-bool FullSync::has_data() const {
-    if (!deps_.scripting.libraries.all().empty() || search::has_definitions(deps_.keyspace)) return true;
-    for (int i = 0; i < deps_.keyspace.count(); ++i) {
-        if (deps_.keyspace.db(i).size() > 0) return true;
-    }
-    return false;
-}
+bool FullSync::has_data() const { return deps_.keyspace.keys() != 0 || !deps_.keyspace.parts.are_empty(); }
 
 void FullSync::keep_old_data() {
     if (has_data()) abandon();
@@ -117,8 +109,7 @@ void FullSync::loaded(const Status& status) {
     if (!status) {
         log_warning("Cannot load the primary's snapshot: {}. The files on disk are unchanged", status.error().text());
         receiver_.discard();
-        deps_.keyspace.clear(true);  // a part of the data is worse than none
-        static_cast<void>(deps_.scripting.libraries.flush());
+        deps_.keyspace.clear_with_parts(true);      // a part of the data is worse than none
         KEEL_DCHECK(!has_data());                   // invariant 2
         deps_.writable_role.has_data = !had_data_;  // who had nothing is where it was
         announce_new_data();

@@ -63,7 +63,7 @@ using RepairCommand = std::vector<std::string>;
 
 // Empty if there is none. An error if the value cannot be read.
 Result<RepairCommand> repair_command(const ReplicationDependencies& deps, const repl::verify::KeyName& key) {
-    // Replacing an index would make every replica build it again.
+    // Other DatasetParts need a full resync. Replacing an index would make every replica build it again.
     if (key.db == repl::verify::kLibraryDb && key.name.starts_with(repl::verify::kIndexMark)) return RepairCommand{};
     // FUNCTION DELETE would fail on the replicas that do not have the library.
     if (key.db == repl::verify::kLibraryDb)

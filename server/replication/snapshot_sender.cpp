@@ -175,7 +175,7 @@ Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
     plain_mark_ = ScratchPolicy::PlainMark{by_file_ && !cipher_};
     rdb::SnapshotContent content = deps_.snapshots.content();
     content.without_keys = wish.filter != repl::SnapshotFilter::none;
-    if (wish.filter == repl::SnapshotFilter::nothing) content.libraries.clear();
+    content.without_functions = wish.filter == repl::SnapshotFilter::nothing;
     content.form = wish.form;
     SnapshotTask task = snapshot_task(deps_.settings.process, ChildWork::snapshot);
     task.failure_text = "The snapshot for replicas could not be made";

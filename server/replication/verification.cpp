@@ -8,7 +8,7 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/replication.h"
 #include "datatypes/digest/digest_scan.h"
-#include "datatypes/search/saved_indexes.h"
+#include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
 #include "protocol/base/slice_pacer.h"
 #include "protocol/resp/request_writer.h"
@@ -22,7 +22,6 @@
 #include "server/replication/primary_connection.h"
 #include "server/replication/replicator.h"
 #include "server/replication/stream_applier.h"
-#include "server/script/scripting.h"
 #include "server/session/pause.h"
 #include "server/storage/command_stream.h"
 
@@ -35,26 +34,19 @@ constexpr ErrorText kVerifyInProgress{"ERR A check is already in progress. See V
 
 }  // namespace
 
-// Scans the keys, the function libraries and the definitions of search indexes.
+// Scans the keys and the DatasetParts.
 class DatasetScanner final : public repl::verify::Scanner {
   public:
     explicit DatasetScanner(const ReplicationDependencies& deps) : deps_(deps) {}
 
     void begin_scan(std::uint64_t salt, repl::verify::Summary& summary) override {
-        const auto add_definition = [&](Bytes name, Bytes content) {
+        const auto add_item = [&](const PartField& field, Bytes item, Bytes content) {
+            const std::string name = field.kind == FieldKind::function ? std::string{item}
+                                                                       : repl::verify::kIndexMark + std::string{item};
             const std::uint64_t name_hash = salted_name_hash(salt, repl::verify::kLibraryDb, name);
             summary.add({repl::verify::kLibraryDb, name, name_hash, HashChain{name_hash}.add(content).value()});
         };
-        for (const auto& [name, library] : deps_.scripting.libraries.all()) add_definition(name, library->code);
-        for (const std::string& definition : search::save_definitions(deps_.keyspace)) {
-            const search::SavedIndex index = search::SavedIndex::parse(definition);
-            add_definition(fmt::format("{}{} {}", repl::verify::kIndexMark, index.db, index.name), definition);
-        }
-        for (const std::string& words : search::save_dictionaries(deps_.keyspace)) {
-            const search::SavedIndex saved = search::SavedIndex::parse(words);
-            const std::string name = fmt::format("{}{} {}", repl::verify::kIndexMark, saved.db, saved.name);
-            add_definition(name + std::string{repl::verify::kDictionarySuffix}, words);
-        }
+        for (const DatasetPart* const part : deps_.keyspace.parts.all()) part->digest(add_item);
         scan_.emplace(deps_.keyspace, salt, summary);
     }
     void stop_scan() override { scan_.reset(); }

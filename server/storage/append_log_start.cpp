@@ -16,7 +16,6 @@
 #include <limits>
 #include <utility>
 
-#include "cluster/atomic/ledger.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
@@ -27,7 +26,6 @@
 #include "protocol/base/log.h"
 #include "server/core/loading.h"
 #include "server/metrics/stats.h"
-#include "server/script/scripting.h"
 #include "server/session/sessions.h"
 #include "server/storage/append_log_parts.h"
 #include "server/storage/command_stream.h"
@@ -273,9 +271,7 @@ Status AppendLog::reload_files() {
 // All data goes, and what the files hold comes; the log goes on behind it, or stays off.
 void AppendLog::load_anew(bool goes_on) {
     deps_.replication.apply_queued();
-    deps_.keyspace.clear(false);
-    deps_.replay.ledger.clear();
-    static_cast<void>(deps_.scripting.libraries.flush());
+    deps_.keyspace.clear_with_parts(false);
     const auto load = [this, goes_on]() -> Status {
         const aof::Manifest manifest = parts_->log.manifest();
         KEEL_TRY(const aof::Chain chain, replay(parts_->log.folder(), manifest));

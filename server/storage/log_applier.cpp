@@ -15,7 +15,6 @@
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/search/migration/replay.h"
-#include "datatypes/search/saved_indexes.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/acl/users.h"
@@ -23,7 +22,6 @@
 #include "server/core/executor.h"
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
-#include "server/storage/ledger_replay.h"
 #include "server/storage/slot_deletion.h"
 
 namespace keel {
@@ -50,14 +48,6 @@ bool is_named(const Call& call, Bytes name) { return call.command != nullptr && 
 // CLUSTER SYNCSLOTS before and after the keys of an atomic slot migration.
 bool is_ignored(const Call& call) {
     return is_named(call, "ping") || is_named(call, "replconf") || is_named(call, "cluster|syncslots");
-}
-
-// PING "field value", in an AOF base without the RDB preamble. Ignores any other command.
-Status replay_index_field(const ReplayDependencies& deps, const Call& call) {
-    const Bytes text = call.words.back();
-    const Bytes name = text.substr(0, text.find(' '));
-    if (!search::is_index_field(name) || name == text || !is_named(call, "ping")) return {};
-    return search::load_index_field(deps.keyspace, name, text.substr(name.size() + 1));
 }
 
 // CLUSTER FAILOVER FORCE REPLICAID node-id, which a primary sends to all its replicas at SHUTDOWN FAILOVER.
@@ -195,8 +185,8 @@ Status CommandApplier::check(const Call& call) {
 Status CommandApplier::take(Call& call) {
     if (Status checked = check(call); !checked) [[unlikely]] {
         if (is_ignored(call)) {
-            replay_ledger_command(replay_.ledger, call.words);
-            return replay_index_field(replay_, call);
+            for (DatasetPart* const part : replay_.keyspace.parts.all()) KEEL_TRY(part->replay(call.words));
+            return {};
         }
         if (!is_translated(call)) return checked;
     } else if (is_transactional(*call.command, "multi")) {

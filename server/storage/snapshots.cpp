@@ -11,8 +11,6 @@
 #include "conf/settings/snapshot.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "datatypes/search/saved_indexes.h"
-#include "persistence/rdb/format.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "persistence/snapshot_source.h"
 #include "protocol/base/log.h"
@@ -29,7 +27,6 @@
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
 #include "server/storage/file_encryption.h"
-#include "server/storage/ledger_replay.h"
 #include "server/storage/replication_hooks.h"
 #include "server/storage/snapshot_task.h"
 
@@ -79,7 +76,11 @@ std::uint64_t memory_told(const rdb::SnapshotLoader& loader) {
 }  // namespace
 
 Snapshots::Snapshots(const StorageDependencies& deps)
-    : deps_(deps), guard_(deps, files_), child_(files_, deps.source, deps.clock) {
+    : deps_(deps),
+      library_part_(deps.keyspace.parts, deps.scripting.libraries),
+      ledger_part_(deps.keyspace.parts, deps.replay.ledger),
+      guard_(deps, files_),
+      child_(files_, deps.source, deps.clock) {
     figures_.last_save_s = deps.clock.wall_ms() / 1000;
 }
 
@@ -109,19 +110,10 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
         content.facts.emplace_back("repl-stream-db", integer_text(std::max(deps_.replication.relayed_db(), 0)));
         content.facts.emplace_back("keel-history", text);
     }
-    for (const auto& [name, record] : deps_.replay.ledger.records())
-        content.facts.emplace_back(rdb::kSlotMigrationField, record.text());
-    for (const auto& [name, library] : deps_.scripting.libraries.all()) content.libraries.push_back(library->code);
     return content;
 }
 
 // ---- Loading ----
-
-Status Snapshots::add_library(Bytes code) {
-    const auto loaded = deps_.scripting.libraries.load(code, replacing_libraries_);
-    if (loaded) return {};
-    return Error{fmt::format("a library of functions cannot be loaded: {}", loaded.error().text())};
-}
 
 Status Snapshots::load() {
     if (!deps_.settings.aof.enabled) {
@@ -141,11 +133,9 @@ Status Snapshots::load_file(const std::string& file, bool replace) {
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, file));
     rdb::Reader reader{source, source.size()};
     const auto& settings = deps_.settings.snapshot;
-    replacing_libraries_ = replace;
     deps_.keyspace.set_now(deps_.clock.wall_ms());
     rdb::SnapshotLoader loader{reader,
                                deps_.keyspace,
-                               *this,
                                deps_.settings,
                                {.check_sum = settings.checksum && !deps_.debug.skip_checksums,
                                 .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
@@ -173,7 +163,6 @@ void Snapshots::note_loaded(const rdb::SnapshotLoader& loader) {
     figures_.keys_loaded = loaded.loaded;
     figures_.keys_expired = loaded.expired;
     deps_.replication.note_loaded(loader.facts());
-    load_ledger(deps_.replay.ledger, loader.facts());
     deps_.replay.stream.set_valkey_origin(has_valkey_origin(loader));
     deps_.replay.stream.set_peer_origin(has_peer_origin(loader));
     log_notice("Done loading RDB, keys loaded: {}, keys expired: {}, empty keys skipped: {}.", loaded.loaded,
@@ -197,12 +186,10 @@ Result<std::uint64_t> Snapshots::load_part(ReadFile& file) {
     Source source{file};
     KEEL_TRY(const std::uint64_t bytes, file.size());
     rdb::Reader reader{source, bytes};
-    replacing_libraries_ = false;
     deps_.keyspace.set_now(deps_.clock.wall_ms());
     const auto& settings = deps_.settings.snapshot;
     rdb::SnapshotLoader loader{reader,
                                deps_.keyspace,
-                               *this,
                                deps_.settings,
                                {.check_sum = settings.checksum && !deps_.debug.skip_checksums,
                                 .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
@@ -220,7 +207,7 @@ struct Snapshots::GradualLoad {
     GradualLoad(rdb::FileSource from, Snapshots& owner, const rdb::LoadOptions& options)
         : source(std::move(from)),
           reader(source, source.size()),
-          loader(reader, owner.deps_.keyspace, owner, owner.deps_.settings, options) {}
+          loader(reader, owner.deps_.keyspace, owner.deps_.settings, options) {}
     rdb::FileSource source;
     rdb::Reader reader;
     rdb::SnapshotLoader loader;
@@ -237,10 +224,7 @@ Status Snapshots::begin_loading(const std::string& received) {
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, received));
     const std::uint64_t bytes = source.size();
     const auto& settings = deps_.settings.snapshot;
-    deps_.keyspace.clear(true);
-    deps_.replay.ledger.clear();
-    static_cast<void>(deps_.scripting.libraries.flush());
-    replacing_libraries_ = false;
+    deps_.keyspace.clear_with_parts(true);
     // Keys that are due stay until the primary removes them.
     load_ = std::make_unique<GradualLoad>(
         std::move(source), *this,
@@ -255,27 +239,18 @@ Status Snapshots::begin_loading(const std::string& received) {
 Status Snapshots::try_received(const std::string& received) {
     struct Databases final : rdb::Witness {
         explicit Databases(int count) : there(count) {}
-        Status on_key(const rdb::StoredKey& key) override { return check(key.db); }
-        void on_index_field(Bytes name, Bytes value) override {
-            if (name == search::kIndexField || name == search::kDictionaryField)
-                max_index_db = std::max(max_index_db, search::SavedIndex::parse(value).db);
-        }
-        [[nodiscard]] Status check(std::int64_t db) const {
-            if (db < there) return {};
-            return Error{fmt::format("it has a database {}, and `databases` allows {} here", db, there)};
+        Status on_key(const rdb::StoredKey& key) override {
+            if (key.db < there) return {};
+            return Error{fmt::format("it has a database {}, and `databases` allows {} here", key.db, there)};
         }
         int there;
-        std::uint32_t max_index_db = 0;
     };
     Databases witness{deps_.keyspace.count()};
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, received));
-    static_cast<void>(deps_.scripting.libraries.flush());
-    replacing_libraries_ = false;
     rdb::Reader reader{source, source.size()};
     const auto& settings = deps_.settings.snapshot;
     rdb::SnapshotLoader loader{reader,
                                deps_.keyspace,
-                               *this,
                                deps_.settings,
                                {.check_sum = false,  // it was, when it was received
                                 .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
@@ -283,7 +258,7 @@ Status Snapshots::try_received(const std::string& received) {
     for (bool done = false; !done;) {
         KEEL_TRY(done, loader.step(1 << 20));
     }
-    return witness.check(witness.max_index_db);
+    return {};
 }
 
 Result<bool> Snapshots::load_some() {
@@ -316,10 +291,7 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
     if (save_first) {
         KEEL_TRY(save_now());
     }
-    if (flush) {
-        deps_.keyspace.clear(false);
-        static_cast<void>(deps_.scripting.libraries.flush());
-    }
+    if (flush) deps_.keyspace.clear_with_parts(false);
     Status loaded = load_file(path(), merge);
     if (loaded) note_own_snapshot(path());
     if (deps_.keyspace.shared.any() && (!loaded || !save_first)) {

@@ -17,7 +17,9 @@
 
 #include "persistence/rdb/snapshot_loader.h"
 #include "persistence/snapshot.h"
+#include "server/script/library_part.h"
 #include "server/storage/data_files.h"
+#include "server/storage/ledger_part.h"
 #include "server/storage/snapshot_guard.h"
 
 namespace keel {
@@ -25,10 +27,10 @@ namespace keel {
 class Effects;
 struct StorageDependencies;
 
-class Snapshots final : private rdb::LibrarySink {
+class Snapshots final {
   public:
     explicit Snapshots(const StorageDependencies& deps);
-    ~Snapshots() override;
+    ~Snapshots();
 
     // At the start, before anything is loaded. An error: another server saves to dir/dbfilename.
     Status claim() { return guard_.claim(path()); }
@@ -96,7 +98,6 @@ class Snapshots final : private rdb::LibrarySink {
   private:
     struct GradualLoad;
     void cancel_child();
-    Status add_library(Bytes code) override;
     Status load_file(const std::string& path, bool replace);
     Status read_all(rdb::SnapshotLoader& loader, const rdb::Reader& reader);
     void note_loaded(const rdb::SnapshotLoader& loader);
@@ -109,6 +110,8 @@ class Snapshots final : private rdb::LibrarySink {
     [[nodiscard]] bool may_retry() const;
 
     const StorageDependencies& deps_;
+    script::LibraryPart library_part_;
+    LedgerPart ledger_part_;
     FileSystem& files_ = data_files();
     SnapshotGuard guard_;
     SnapshotChild child_;
@@ -117,7 +120,6 @@ class Snapshots final : private rdb::LibrarySink {
     bool scheduled_ = false;
     bool has_partial_import_ = false;  // the last snapshot was taken during an atomic slot migration to this shard
     bool flushed_ = false;
-    bool replacing_libraries_ = false;
     std::uint64_t dirty_at_fork_ = 0;
     std::string saves_to_;         // the child, or the save that is under way
     bool logged_at_fork_ = false;  // the AOF has all that the child saves

@@ -10,6 +10,8 @@
 #include <string>
 
 #include "datatypes/search/index/catalog.h"
+#include "datatypes/search/migration/module_data.h"
+#include "datatypes/search/saved_definitions.h"
 #include "persistence/rdb/snapshot_loader.h"
 #include "persistence/rdb/snapshot_writer.h"
 #include "protocol/base/check.h"
@@ -37,16 +39,11 @@ class Source final : public ByteSource {
     std::size_t at_once_;
 };
 
-class NoLibraries final : public LibrarySink {
-    Status add_library(Bytes) override { return {}; }
-};
-
 bool load(fuzz::KeyspaceFixture& keel, Bytes file, std::size_t at_once) {
     keel.clear();
     Source source{file, at_once};
     Reader reader{source, file.size()};
-    NoLibraries libraries;
-    SnapshotLoader loader{reader, keel.keyspace, libraries, keel.settings, {.check_sum = false, .drop_due = false}};
+    SnapshotLoader loader{reader, keel.keyspace, keel.settings, {.check_sum = false, .drop_due = false}};
     for (;;) {
         const auto done = loader.step(100);
         if (!done) KEEL_CHECK(done.error().text().starts_with("at byte "));
@@ -61,6 +58,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     static fuzz::KeyspaceFixture keel;
     static LazyFree lazy_free{nullptr};
     static search::Catalog indexes{keel.keyspace, lazy_free};
+    static search::SavedDefinitions definitions{keel.keyspace};
+    static search::ModuleData module_data{keel.keyspace};
     log_level(LogLevel::nothing);
     keel.keyspace.due_keys = DueKeys::show;
     if (!load(keel, {reinterpret_cast<const char*>(data) + 1, size - 1}, data[0] + std::size_t{1})) return 0;

@@ -156,8 +156,7 @@ bool Checker::check() {
     size_ = source->size();
     rdb::Reader reader{*source, size_};
     NoKeys nothing{clock_.wall_ms()};
-    rdb::SnapshotLoader loader{
-        reader, nothing.keyspace, inventory_, default_settings(), {.drop_due = false, .witness = &inventory_}};
+    rdb::SnapshotLoader loader{reader, nothing.keyspace, default_settings(), {.drop_due = false, .witness = &inventory_}};
     if (!read_all(reader, loader)) trouble_ = loader.trouble();
     read_ = reader.offset();
     version_ = loader.version();
@@ -190,7 +189,6 @@ Result<std::uint64_t> check_beginning(ReadFile& file) {
     Inventory inventory{0, 0};
     rdb::SnapshotLoader loader{reader,
                                nothing.keyspace,
-                               inventory,
                                default_settings(),
                                {.drop_due = false, .more_may_follow = true, .witness = &inventory}};
     for (;;) {

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "datatypes/encodings/hash.h"
+#include "datatypes/search/migration/module_data.h"
 #include "datatypes/search/saved_indexes.h"
 #include "persistence/rdb/format.h"
 
@@ -105,12 +106,28 @@ void Inventory::note_big(const rdb::StoredKey& key, Bytes encoding, std::uint64_
     std::push_heap(biggest_.begin(), biggest_.end(), bigger);
 }
 
-Status Inventory::add_library(Bytes code) {
-    libraries_.push_back({library_name(code), code.size()});
-    return {};
+void Inventory::on_library(Bytes code) { libraries_.push_back({library_name(code), code.size()}); }
+
+Result<bool> Inventory::on_field(Bytes name, Bytes value) {
+    if (name == kSiteField) {
+        KEEL_TRY(site_.add(value));
+        return true;
+    }
+    if (!search::is_index_field(name)) return false;
+    add_index_field(name, value);
+    return true;
 }
 
-void Inventory::on_index_field(Bytes name, Bytes value) {
+Result<bool> Inventory::on_module(const ModuleRecord& record) {
+    if (!search::is_search_data(module_name(record.id))) return false;
+    KEEL_TRY(search::read_module_fields(record, [this](const search::ConvertedField& field) {
+        add_index_field(field.name, field.value);
+        return Status{};
+    }));
+    return true;
+}
+
+void Inventory::add_index_field(Bytes name, Bytes value) {
     search_.add(name, value);
     if (name != search::kIndexField && name != search::kGraphField) return;
     const search::SavedIndex index = search::SavedIndex::parse(value);

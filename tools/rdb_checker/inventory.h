@@ -42,7 +42,7 @@ struct BigKey {
     std::string name;
 };
 
-class Inventory final : public rdb::Witness, public rdb::LibrarySink {
+class Inventory final : public rdb::Witness {
   public:
     struct Library {
         std::string name;  // empty: its first line does not say
@@ -56,9 +56,9 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
 
     // An error: the key is the one before it.
     Status on_key(const rdb::StoredKey& key) override;
-    Status add_library(Bytes code) override;
-    void on_index_field(Bytes name, Bytes value) override;
-    Status on_site_part(Bytes part) override { return site_.add(part); }
+    Result<bool> on_field(Bytes name, Bytes value) override;
+    Result<bool> on_module(const ModuleRecord& record) override;
+    void on_library(Bytes code) override;
 
     [[nodiscard]] Sum total() const;
     [[nodiscard]] std::uint64_t expired() const { return expired_; }
@@ -77,6 +77,7 @@ class Inventory final : public rdb::Witness, public rdb::LibrarySink {
     [[nodiscard]] std::vector<std::pair<std::uint64_t, std::uint64_t>> twins();
 
   private:
+    void add_index_field(Bytes name, Bytes value);
     struct Seen {
         std::uint64_t hash;
         std::uint64_t offset;

@@ -4,7 +4,7 @@
 namespace keel::search {
 
 Catalog::Catalog(Keyspace& keyspace, LazyFree& lazy_free)
-    : dictionaries(keyspace, lazy_free), keyspace_(keyspace), lazy_free_(lazy_free) {
+    : dictionaries(lazy_free), keyspace_(keyspace), lazy_free_(lazy_free) {
     keyspace_.search = this;
 }
 

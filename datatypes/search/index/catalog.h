@@ -111,7 +111,7 @@ class Catalog final : private KeyObserver {
     Keyspace& keyspace_;
     LazyFree& lazy_free_;
     std::map<const Database*, DatabaseIndexes> groups_;
-    UnsupportedIndexes unsupported_{keyspace_};
+    UnsupportedIndexes unsupported_;
     std::set<Index*> busy_;
     Index* last_stepped_ = nullptr;  // only compared
     std::size_t garbage_bytes_ = 0;

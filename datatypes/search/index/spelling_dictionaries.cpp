@@ -11,10 +11,6 @@ std::shared_ptr<const WordList> SpellingDictionaries::find(const Database& db, B
 }
 
 bool SpellingDictionaries::add(const Database& db, Bytes name, Bytes word) {
-    if (!std::exchange(is_observing_, true)) {
-        keyspace_.changes.report(ChangeCause::command);
-        keyspace_.add_observer(*this, {.prefix = "\xff\xff"});  // only for flushes, so any rare prefix will do
-    }
     std::shared_ptr<WordList>& list = lists_[{&db, std::string{name}}];
     if (list == nullptr)
         list.reset(new WordList,

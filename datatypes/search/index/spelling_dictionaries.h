@@ -26,14 +26,11 @@ struct WordList {
     [[nodiscard]] std::size_t memory() const { return text_bytes + words.size() * sizeof(std::string); }
 };
 
-class SpellingDictionaries final : private KeyObserver {
+class SpellingDictionaries {
   public:
     using ByName = std::map<std::pair<const Database*, std::string>, std::shared_ptr<WordList>>;
 
-    SpellingDictionaries(Keyspace& keyspace, LazyFree& lazy_free) : keyspace_(keyspace), lazy_free_(lazy_free) {}
-    ~SpellingDictionaries() { keyspace_.remove_observer(*this); }
-    SpellingDictionaries(const SpellingDictionaries&) = delete;
-    SpellingDictionaries& operator=(const SpellingDictionaries&) = delete;
+    explicit SpellingDictionaries(LazyFree& lazy_free) : lazy_free_(lazy_free) {}
 
     [[nodiscard]] const ByName& all() const { return lists_; }
     // Null if there is none. It changes in place, which invalidates its iterators.
@@ -46,14 +43,8 @@ class SpellingDictionaries final : private KeyObserver {
     void drop_all(const Database& db);
 
   private:
-    void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
-                      ChangeCause /*cause*/) override {}
-    void on_reset(const Database& db) override { drop_all(db); }
-
-    Keyspace& keyspace_;
     LazyFree& lazy_free_;
     ByName lists_;
-    bool is_observing_ = false;
 };
 
 // In ascending order. The list may change between steps: as with SCAN, each word that stays is visited once.

@@ -2,7 +2,7 @@
 //
 // The definitions from a snapshot that this server cannot use. They are kept, so that the next save does not lose them.
 //
-// Invariant: like indexes, they follow their database through SWAPDB, and a flush drops them.
+// Invariant: like indexes, they follow their database through SWAPDB, and a flush drops them (saved_definitions.h).
 #pragma once
 
 #include <map>
@@ -13,7 +13,7 @@
 
 namespace keel::search {
 
-class UnsupportedIndexes final : private KeyObserver {
+class UnsupportedIndexes {
   public:
     struct Kept {
         std::uint8_t version;  // this and the body are those of saved_indexes.h
@@ -21,11 +21,6 @@ class UnsupportedIndexes final : private KeyObserver {
         std::string reason;
     };
     using ByName = std::map<std::pair<const Database*, std::string>, Kept>;
-
-    explicit UnsupportedIndexes(Keyspace& keyspace) : keyspace_(keyspace) {}
-    ~UnsupportedIndexes() { keyspace_.remove_observer(*this); }
-    UnsupportedIndexes(const UnsupportedIndexes&) = delete;
-    UnsupportedIndexes& operator=(const UnsupportedIndexes&) = delete;
 
     [[nodiscard]] const ByName& all() const { return kept_; }
     // Null if there is none.
@@ -36,9 +31,6 @@ class UnsupportedIndexes final : private KeyObserver {
 
     void add(const Database& db, Bytes name, Kept kept) {
         kept_.insert_or_assign({&db, std::string{name}}, std::move(kept));
-        if (std::exchange(is_observing_, true)) return;
-        keyspace_.changes.report(ChangeCause::load);
-        keyspace_.add_observer(*this, {.prefix = "\xff\xff"});  // only for flushes, so any rare prefix will do
     }
     void remove(const Database& db, Bytes name) { kept_.erase({&db, std::string{name}}); }
     void remove_all(const Database& db) {
@@ -46,15 +38,7 @@ class UnsupportedIndexes final : private KeyObserver {
     }
 
   private:
-    void after_change(const Database& /*db*/, const Key& /*key*/, const Entry* /*now*/,
-                      ChangeCause /*cause*/) override {}
-    void on_reset(const Database& db) override {
-        std::erase_if(kept_, [&db](const auto& one) { return one.first.first == &db; });
-    }
-
-    Keyspace& keyspace_;
     ByName kept_;
-    bool is_observing_ = false;
 };
 
 }  // namespace keel::search

@@ -3,9 +3,6 @@
 
 #include "conf/settings/search.h"
 #include "datatypes/keyspace/keyspace.h"
-#include "protocol/base/log.h"
-#include "protocol/base/user_data.h"
-#include "protocol/base/words.h"
 
 namespace keel::search {
 
@@ -39,12 +36,7 @@ void ModuleData::save_module(Bytes field, const SettingsView& settings, Saver& o
 Status ModuleData::load_module(const ModuleRecord& record) {
     return read_module_fields(record, [&](const ConvertedField& field) {
         if (record.mode == LoadMode::trial) return Status{};  // they are all in database 0
-        if (field.was_temporary) {
-            log_warning(
-                "The TEMPORARY search index {} of Redis is permanent on this server. Remove it and its keys with "
-                "FT.DROPINDEX DD",
-                user_data(keel::quoted(SavedIndex::parse(field.value).name)));
-        }
+        if (field.was_temporary) warn_of_temporary(SavedIndex::parse(field.value).name);
         return load_index_field(keyspace_, field.name, field.value);
     });
 }

@@ -8,6 +8,7 @@
 #include <catch2/catch.hpp>
 
 #include "datatypes/search/replies/search_reply.h"
+#include "datatypes/search/saved_definitions.h"
 #include "tests/support/command_runner.h"
 
 namespace keel::test {
@@ -25,6 +26,7 @@ class SearchRunner {
     CommandRunner commands;
     LazyFree lazy_free{nullptr};
     search::Catalog catalog{commands.keyspace, lazy_free};
+    search::SavedDefinitions definitions{commands.keyspace};
 
   private:
     std::string report(std::string reply) {

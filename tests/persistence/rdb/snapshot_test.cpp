@@ -18,28 +18,33 @@ using namespace keel::test;
 
 namespace {
 
-class Libraries final : public LibrarySink {
+class Libraries final : public DatasetPart {
   public:
-    Status add_library(Bytes code) override {
+    explicit Libraries(Keyspace& keyspace) : DatasetPart({{kFunctionField, FieldKind::function}}) {
+        keyspace.parts.add(*this);
+    }
+    [[nodiscard]] SavedValues save(Bytes /*field*/) const override { return SavedValues{codes}; }
+    Status load(Bytes /*field*/, Bytes code) override {
         codes.emplace_back(code);
         return {};
     }
-    Strings codes;
+    void clear() override { codes.clear(); }
+
+    std::vector<std::string> codes;
 };
 
-std::string snapshot_of(DumpRunner& keel, std::vector<std::string> libraries = {}) {
+std::string snapshot_of(DumpRunner& keel) {
     test::StringSink out;
-    KeyspaceStream stream{{keel.keyspace, keel.settings, {{"redis-ver", "7.4.0"}}, std::move(libraries)}};
+    KeyspaceStream stream{{keel.keyspace, keel.settings, {{"redis-ver", "7.4.0"}}}};
     REQUIRE(write_snapshot(out, stream));
     return out.bytes;
 }
 
 // Loads into an emptied keyspace; the reason if that fails.
-std::string load(DumpRunner& keel, Bytes file, LoadOptions options = {}, Libraries* libraries = nullptr) {
-    Libraries none;
+std::string load(DumpRunner& keel, Bytes file, LoadOptions options = {}) {
     if (!options.replace) keel.keyspace.clear(false);
     Reader in{file};
-    SnapshotLoader loader{in, keel.keyspace, libraries != nullptr ? *libraries : none, keel.settings, options};
+    SnapshotLoader loader{in, keel.keyspace, keel.settings, options};
     for (;;) {
         const auto done = loader.step(64);
         if (!done) return std::string{done.error().text()};
@@ -71,11 +76,13 @@ TEST_CASE("snapshot: everything comes back, from memory and from small blocks") 
     DumpRunner keel;
     fill(keel);
     const std::string before = digest_of_all(keel);
-    const std::string file = snapshot_of(keel, {"#!lua name=one\n-- code"});
+    Libraries saved{keel.keyspace};
+    saved.codes = {"#!lua name=one\n-- code"};
+    const std::string file = snapshot_of(keel);
     CHECK(file.starts_with("REDIS0010"));
     DumpRunner other;
-    Libraries libraries;
-    CHECK(load(other, file, {}, &libraries).empty());
+    Libraries libraries{other.keyspace};
+    CHECK(load(other, file).empty());
     CHECK(digest_of_all(other) == before);
     CHECK(libraries.codes == Strings{"#!lua name=one\n-- code"});
     CHECK(other.deadline("number") == 1'800'000'000'000);

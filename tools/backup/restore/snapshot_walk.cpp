@@ -41,7 +41,7 @@ class RetainingSource final : public rdb::ByteSource {
 };
 
 // All that a loader needs in order to store nothing.
-struct KeyWitness final : rdb::Witness, rdb::LibrarySink, KeyspaceListener {
+struct KeyWitness final : rdb::Witness, KeyspaceListener {
     Status on_key(const rdb::StoredKey& stored) override {
         const bool is_series = stored.value != nullptr && stored.value->type == Type::timeseries;
         key =
@@ -49,7 +49,7 @@ struct KeyWitness final : rdb::Witness, rdb::LibrarySink, KeyspaceListener {
                         is_series && static_cast<const timeseries::Series*>(stored.value->payload)->links() != nullptr};
         return {};
     }
-    Status add_library(Bytes /*code*/) override { return {}; }
+    Result<bool> on_field(Bytes /*name*/, Bytes /*value*/) override { return true; }
     void on_expired(Database& /*db*/, const Entry& /*entry*/) override {}
     void on_evicted(Database& /*db*/, const Entry& /*entry*/) override {}
 
@@ -79,7 +79,7 @@ Result<Status> walk_snapshot(const std::string& path, const RecordVisitor& visit
     LazyFree lazy_free{nullptr};
     Keyspace keyspace{1, lazy_free, witness, 0};
     rdb::SnapshotLoader loader{
-        reader, keyspace, witness, default_settings(), {.check_sum = false, .drop_due = false, .witness = &witness}};
+        reader, keyspace, default_settings(), {.check_sum = false, .drop_due = false, .witness = &witness}};
     Progress progress{"Searching the snapshot"};
     for (bool is_last = false; !is_last;) {
         const std::uint64_t begin = reader.offset();

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "server/storage/ledger_replay.h"
+#include "server/storage/ledger_part.h"
 
 #include <fmt/format.h>
+
+#include <array>
 
 #include "persistence/rdb/format.h"
 #include "protocol/base/log.h"
@@ -16,8 +18,6 @@ void apply_ledger_record(cluster::MigrationLedger& ledger, Bytes text) {
     if (const auto record = cluster::MigrationRecord::parse(text)) return ledger.apply(*record);
     log_warning("Ignoring an invalid slot migration record: {}", quoted(text.substr(0, 200)));
 }
-
-}  // namespace
 
 void replay_ledger_command(cluster::MigrationLedger& ledger, std::span<const Bytes> words) {
     if (words.size() == 2 && words[1].starts_with(rdb::kSlotMigrationPrefix))
@@ -39,11 +39,38 @@ void replay_ledger_command(cluster::MigrationLedger& ledger, std::span<const Byt
                         fmt::format("{} {} {} other {}", name, begins ? "importing" : "finished", source, ranges));
 }
 
-void load_ledger(cluster::MigrationLedger& ledger, std::span<const std::pair<std::string, std::string>> facts) {
-    ledger.clear();
-    for (const auto& [name, value] : facts) {
-        if (name == rdb::kSlotMigrationField) apply_ledger_record(ledger, value);
-    }
+void write_ledger_ping(Bytes record, PartField::CommandSink write) {
+    const std::string text = std::string{rdb::kSlotMigrationPrefix}.append(record);
+    write(std::array<Bytes, 2>{"PING", text});
+}
+
+}  // namespace
+
+LedgerPart::LedgerPart(DatasetParts& parts, cluster::MigrationLedger& ledger)
+    : DatasetPart({{.name = rdb::kSlotMigrationField, .kind = FieldKind::header, .to_command = write_ledger_ping}}),
+      ledger_(ledger) {
+    parts.add(*this);
+}
+
+SavedValues LedgerPart::save(Bytes /*field*/) const {
+    std::vector<std::string> texts;
+    for (const auto& [name, record] : ledger_.records()) texts.push_back(record.text());
+    return SavedValues{std::move(texts)};
+}
+
+Status LedgerPart::load(Bytes /*field*/, Bytes record) {
+    loaded_.emplace_back(record);
+    return {};
+}
+
+void LedgerPart::end_load() {
+    ledger_.clear();
+    for (const std::string& record : std::exchange(loaded_, {})) apply_ledger_record(ledger_, record);
+}
+
+Status LedgerPart::replay(std::span<const Bytes> words) {
+    replay_ledger_command(ledger_, words);
+    return {};
 }
 
 }  // namespace keel
