@@ -23,6 +23,7 @@
 #include "server/process/start_checks.h"
 #include "server/server.h"
 #include "server/storage/data_files.h"
+#include "server/storage/file_encryption.h"
 #include "server/stores/backing_stores.h"
 #include "server/tier/tier.h"
 
@@ -93,6 +94,7 @@ Status check_addresses(const SettingsView& settings) {
 Status check_restart(const Server& server) {
     if (!check_addresses(server.settings))
         return Error{"a restart would fail without an address to listen on. Set `port` and `bind` first"};
+    KEEL_TRY(server.file_encryption->check_restart());
     return check_file_places(server);
 }
 

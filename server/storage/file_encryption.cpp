@@ -353,6 +353,15 @@ std::string FileEncryption::why_restart_fails(const KeyFile& key_file) const {
     return {};
 }
 
+Status FileEncryption::check_restart() const {
+    const KeyFile none{{}, encryption::KeyRing{}};
+    if (current_key_ || why_restart_fails(none).empty()) return {};
+    return Error{
+        "a restart needs encryption-key-file until no data file is encrypted. Wait for encryption_status:off in INFO, "
+        "or "
+        "run SAVE if it shows stale-files"};
+}
+
 FileEncryption::KeyFileState FileEncryption::key_file_state_of(const Scan& scan) const {
     if (const std::string cause = scan.in_use ? why_restart_fails(*scan.in_use) : ""; !cause.empty()) {
         return {scan.in_use->ring ? KeyFileStatus::key_missing : KeyFileStatus::unreadable,

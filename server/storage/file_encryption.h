@@ -49,6 +49,8 @@ class FileEncryption {
     // follows a CONFIG SET that has succeeded as a whole.
     [[nodiscard]] Status prepare_keys();
     void apply_keys();
+    // For CONFIG REWRITE: fails while encryption is off, but a restart would still need a key.
+    [[nodiscard]] Status check_restart() const;
     // Several times a second, except during loading.
     void cron();
 

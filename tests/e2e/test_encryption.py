@@ -561,10 +561,14 @@ def test_a_key_file_that_a_restart_would_not_read_is_a_problem(saved, keys, ring
     assert call(crash(server), "DBSIZE") == 5
 
 
-def test_a_rewrite_before_the_end_of_disabling_is_a_problem(saved, keys):
+def test_the_key_file_stays_configured_until_the_end_of_disabling(saved, keys):
     server = saved(keys(A), monitored({**NO_AOF, "save": '""'}))
-    assert [set_key_file(server, ""), call(server, "CONFIG", "REWRITE")] == ["OK", "OK"]
+    assert set_key_file(server, "") == "OK"
+    assert "a restart needs encryption-key-file" in call(server, "CONFIG", "REWRITE")
+    with open(server.config_file, "a") as file:
+        file.write('encryption-key-file ""\n')
     wait_for_status(server, "stale-files", A)
     wait_for_key_file(server, "not-configured", "encryption_not_configured", "encryption_stale_files")
     assert call(server, "SAVE") == "OK"
     wait_for_key_file(server, "ok")
+    assert call(server, "CONFIG", "REWRITE") == "OK"

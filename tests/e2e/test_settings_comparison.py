@@ -52,6 +52,18 @@ def test_changes_on_either_side_are_reported_on_both(start):
     assert "do not compare" in str(call(first, "CONFIG", "SET", "allow-mismatch", "apendonly"))
 
 
+def test_a_plain_replica_of_an_encrypted_primary_is_reported(start, tmp_path):
+    for name in "ab":
+        (tmp_path / name).write_text(name * 64)
+    first = primary(start, metrics_port.monitored({"encryption-key-file": tmp_path / "a"}))
+    second = replica_of(start, first, {"encryption-key-file": '""', "enable-protected-configs": "yes"})
+    wait_for_mismatches(first, ("replica", "encryption-key-file", "yes", "no"))
+    wait_for_mismatches(second, ("primary", "encryption-key-file", "no", "yes"))
+    assert "settings_mismatch" in metrics_port.problems(first)
+    configure(second, "encryption-key-file", str(tmp_path / "b"))
+    wait_for_mismatches(first)
+
+
 def test_a_replica_without_the_store_is_promoted_only_on_purpose(start):
     first = primary(start, STORE)
     second = replica_of(start, first)
