@@ -8,6 +8,7 @@
 
 #include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
+#include "conf/settings/namespaces.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tier.h"
@@ -20,6 +21,7 @@
 #include "server/http/site_problems.h"
 #include "server/info/info.h"
 #include "server/namespaces/namespace_limits.h"
+#include "server/namespaces/namespace_settings.h"
 #include "server/otlp/exporter.h"
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
@@ -163,6 +165,18 @@ void check_namespace_limits(const Server& server, Problems& out) {
              settings.has_feed()
                  ? "Check the consumers of its feed. Raise its limit with NAMESPACE SET, or delete keys."
                  : "Raise its limit with NAMESPACE SET, or delete keys."});
+    }
+}
+
+void check_namespace_levels(const Server& server, Problems& out) {
+    if (server.role.is_replica) return;
+    for (const NamespaceSettings& space : server.settings.namespaces.all) {
+        const Status provided = check_namespace_level(server.settings, space);
+        // Without an AOF of its own, a primary provides STRONG if a majority of the voters has one.
+        if (provided || server.replicator.max_level() >= space.level) continue;
+        out.push_back({"namespace_level_unavailable", kCritical,
+                       fmt::format("{}. Its requests are refused.", provided.error().text()),
+                       "Change that setting, or lower the level with NAMESPACE SET."});
     }
 }
 
@@ -418,6 +432,7 @@ std::vector<Problem> current_problems(const Server& server) {
         else
             check_memory(server, problems);
         check_namespace_limits(server, problems);
+        check_namespace_levels(server, problems);
         check_search_indexes(server, problems);
         check_evictable_writes(server, problems);
         if (server.tier) check_tier_disk(server.tier->figures(), problems);

@@ -65,6 +65,14 @@ def test_a_namespace_near_its_own_limit_is_a_problem_unless_it_can_evict(start):
         assert reported(server, "namespace_near_limit") == []
 
 
+def test_a_level_that_the_primary_cannot_provide_is_a_problem(start):
+    server = start_with(start, "orders order: consistency quorum", config=monitored())
+    assert severities(server, "namespace_level_unavailable") == ["critical"]
+    with server.client() as c:
+        assert c("CONFIG", "SET", "consistency-voters", 1) == c("SET", "order:1", 1) == "OK"
+    assert reported(server, "namespace_level_unavailable") == []
+
+
 def test_strong_writes_to_evictable_keys_are_a_problem(start):
     server = single_voter(start, monitored({**AOF, "maxmemory": "1gb", "maxmemory-policy": "allkeys-lru",
                                             "namespace": "orders order: consistency strong"}))
