@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 
+#include "conf/redaction.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/notifications.h"
@@ -293,7 +294,7 @@ Status Server::rename_commands() {
         const Bytes why =
             registry.find(from) == nullptr ? "No such command in rename-command" : "Target command name already exists";
         return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR (keel {}) ***\n>>> 'rename-command {} {}'\n{}\n",
-                                 kKeelVersion, from, quoted(to), why)};
+                                 kKeelVersion, from, to.empty() ? Bytes{"\"\""} : kRedactedText, why)};
     }
     return {};
 }

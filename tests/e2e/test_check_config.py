@@ -99,3 +99,9 @@ def test_no_message_about_the_configuration_has_a_secret(tmp_path, text, argumen
     (tmp_path / "users.acl").write_text("user ann on (+nosuch >hunter)")
     done = run(tmp_path, "--check-config", "test.conf", *arguments)
     assert message in done.stdout + done.stderr and "hunter" not in done.stdout + done.stderr
+
+
+def test_the_error_of_a_rename_hides_the_new_name(start):
+    server = start({"rename-command": "FLUSHAL hidden-name"}, ready=False)
+    assert server.wait_exit() == 1
+    assert "rename-command FLUSHAL (redacted)" in server.stderr() and "hidden-name" not in server.stderr() + server.log()
