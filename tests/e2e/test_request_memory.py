@@ -300,3 +300,16 @@ def test_the_buffer_of_a_long_request_does_not_double_near_maxmemory(c):
     assert stat(c, "evicted_keys") == 0
     assert c("CONFIG", "SET", "maxmemory", 0) == "OK"
     assert c("LRANGE", "list", 0, -1) == elements
+
+
+def test_info_reports_the_memory_that_maxmemory_counts(start):
+    library = """#!lua name=hoard
+    local kept = {}
+    redis.register_function('keep', function() for i = 1, 40 do kept[i] = string.rep('x', 1000000) .. i end return #kept end)"""
+    with start({"maxmemory": 20 * MB}).client() as c:
+        assert (c("FUNCTION", "LOAD", library), c("FCALL", "keep", 0), c("SET", "k", 1)) == (b"hoard", 40, "OK")
+        info = {name: int(value) for name, value in re.findall(r"(\w+):(\d+)\r", c("INFO", "memory").decode())}
+        assert info["used_memory"] > 35 * MB
+        assert info["used_memory"] - info["mem_not_counted_for_evict"] == info["mem_counted_for_evict"] < 10 * MB
+        assert c("CONFIG", "SET", "maxmemory", info["mem_counted_for_evict"] // 2) == "OK"
+        assert c("SET", "k", 2).code == "OOM"
