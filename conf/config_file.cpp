@@ -257,9 +257,9 @@ Status Config::after_load() {
         return Error{fmt::format("\n*** FATAL CONFIG FILE ERROR ({}) ***\n{}\n", product_, kReplicaInCluster)};
     }
     for (const StoreSettings& store : settings_->stores.all) {
-        if (looks_like_pattern(store.prefix))
-            add_note(pattern_prefix_warning(fmt::format("backing store '{}'", store.name), store.prefix,
-                                            "Write it without the *, or other keys never reach the database."));
+        if (auto warning = kept_prefix_warning({&store.prefix, 1}, fmt::format("backing store '{}'", store.name),
+                                               "Write it without the *, or other keys never reach the database."))
+            add_note(*std::move(warning));
     }
     return {};
 }

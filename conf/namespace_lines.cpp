@@ -76,8 +76,6 @@ Status check_namespace_options(const NamespaceSettings& space) {
     return {};
 }
 
-bool prefixes_overlap(Bytes a, Bytes b) { return a.starts_with(b) || b.starts_with(a); }
-
 // Whether a stream of `space` would lie in `other`.
 bool has_feed_in(const NamespaceSettings& space, const NamespaceSettings& other) {
     if (!space.has_feed()) return false;
@@ -101,13 +99,13 @@ Result<NamespaceSettings> parse_namespace(std::span<const std::string> words) {
     constexpr Bytes kNameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
     constexpr std::size_t kMaxNameBytes = 64;
     if (words.size() < 2) return Error{"expected a name, a key prefix, and options with their values"};
-    NamespaceSettings space{.name = words[0], .prefix = words[1]};
+    NamespaceSettings space{.name = words[0]};
     if (space.name.empty() || space.name.size() > kMaxNameBytes ||
         space.name.find_first_not_of(kNameCharacters) != std::string::npos)
         return Error{"the name must be 1 to 64 letters, digits, _ or -"};
     if (equal_nocase(space.name, kDefaultNamespace) || equal_nocase(space.name, "remove"))
         return Error{fmt::format("the name '{}' is reserved", space.name)};
-    KEEL_TRY(check_key_prefix(space.prefix));
+    KEEL_TRY(space.prefix, parse_key_prefix(words[1]));
     KEEL_TRY(set_namespace_options(space, words.subspan(2)));
     return space;
 }

@@ -91,8 +91,7 @@ Result<StoreSettings> parse_store(StoreWords words, StoreSettings store = {}) {
 
 Status add_store(std::vector<StoreSettings>& all, StoreSettings store) {
     for (const StoreSettings& other : all) {
-        const bool overlaps = other.prefix.starts_with(store.prefix) || store.prefix.starts_with(other.prefix);
-        if (overlaps && other.db == store.db && other.name != store.name)
+        if (prefixes_overlap(other.prefix, store.prefix) && other.db == store.db && other.name != store.name)
             return Error{fmt::format("the prefix overlaps that of the store '{}'", other.name)};
     }
     std::erase_if(all, [&store](const StoreSettings& other) { return other.name == store.name; });
@@ -127,7 +126,7 @@ Status define_stores(std::vector<StoreSettings>& all, StoreWords words) {
         const auto existing = std::ranges::find(all, line[0], &StoreSettings::name);
         KEEL_TRY(StoreSettings store, parse_store(line, existing != all.end() ? *existing : StoreSettings{}));
         if (existing == all.end()) {  // a file may have defined it, and the value of CONFIG GET must be accepted
-            KEEL_TRY(check_key_prefix(store.prefix));
+            KEEL_TRY(store.prefix, parse_key_prefix(line[1]));
         }
         KEEL_TRY(existing != all.end() ? change_store(*existing, std::move(store)) : add_store(all, std::move(store)));
     }

@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "conf/key_prefix.h"
 #include "conf/settings/stores.h"
 #include "datatypes/keyspace/keyspace.h"
 
@@ -21,8 +22,7 @@ EvictableKeys candidates_for(const NamespaceSettings& space, const SettingsView&
     if (by_policy != EvictableKeys::none) return by_policy;
     // The cached rows of a backing store are dropped even under noeviction.
     const auto has_rows_here = [&space](const StoreSettings& store) {
-        return store.db == space.db &&
-               (store.prefix.starts_with(space.prefix) || space.prefix.starts_with(store.prefix));
+        return store.db == space.db && prefixes_overlap(store.prefix, space.prefix);
     };
     return std::ranges::any_of(settings.stores.all, has_rows_here) ? EvictableKeys::with_ttl : EvictableKeys::none;
 }

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "conf/key_prefix.h"
 #include "conf/settings/stores.h"
 #include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
@@ -15,8 +16,7 @@ namespace keel::search {
 namespace {
 
 bool overlaps(const Index& index, Bytes prefix) {
-    return std::ranges::any_of(index.prefixes(),
-                               [prefix](Bytes own) { return own.starts_with(prefix) || prefix.starts_with(own); });
+    return std::ranges::any_of(index.prefixes(), [prefix](Bytes own) { return prefixes_overlap(own, prefix); });
 }
 
 // Completing the index instead could exceed maxmemory.

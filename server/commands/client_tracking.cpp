@@ -16,8 +16,6 @@ namespace keel {
 
 namespace {
 
-bool overlap(Bytes a, Bytes b) { return a.starts_with(b) || b.starts_with(a); }
-
 Error overlapping(Bytes fresh, Bytes kind, Bytes other) {
     return Error{
         fmt::format("ERR Prefix '{}' overlaps with {} prefix '{}'. Prefixes for a single client must not overlap.",
@@ -29,7 +27,7 @@ bool are_apart(const Tracker& wanted, const Tracker* present) {
     std::vector<Bytes> all{wanted.prefixes.begin(), wanted.prefixes.end()};
     if (present != nullptr) all.insert(all.end(), present->prefixes.begin(), present->prefixes.end());
     std::sort(all.begin(), all.end());
-    return std::adjacent_find(all.begin(), all.end(), overlap) == all.end();
+    return std::adjacent_find(all.begin(), all.end(), prefixes_overlap) == all.end();
 }
 
 // The first two that overlap, in the order in which Redis comes across them.
@@ -39,11 +37,12 @@ Status check_prefixes(const Tracker& wanted, const Tracker* present) {
         const std::string& prefix = wanted.prefixes[i];
         if (present != nullptr) {
             for (const std::string& old : present->prefixes) {
-                if (overlap(prefix, old)) return overlapping(prefix, "an existing", old);
+                if (prefixes_overlap(prefix, old)) return overlapping(prefix, "an existing", old);
             }
         }
         for (std::size_t j = i + 1; j < wanted.prefixes.size(); ++j) {
-            if (overlap(prefix, wanted.prefixes[j])) return overlapping(prefix, "another provided", wanted.prefixes[j]);
+            if (prefixes_overlap(prefix, wanted.prefixes[j]))
+                return overlapping(prefix, "another provided", wanted.prefixes[j]);
         }
     }
     return {};
@@ -99,10 +98,12 @@ Result<Tracker> read_options(Args& args, const ClientSet& clients) {
 // Redis accepts such a prefix. It is logged once, because a client repeats the command on each connection.
 void warn_of_pattern_prefix(const Tracker& wanted, const Session& session) {
     static bool has_warned = false;
-    const auto found = std::ranges::find_if(wanted.prefixes, looks_like_pattern);
-    if (found == wanted.prefixes.end() || std::exchange(has_warned, true)) return;
-    log_warning("{}", pattern_prefix_warning(fmt::format("CLIENT TRACKING from {}", session.peer_address), *found,
-                                             "Send it without the *, or the client misses invalidations."));
+    if (has_warned || wanted.prefixes.empty()) return;
+    const auto warning =
+        kept_prefix_warning(wanted.prefixes, fmt::format("CLIENT TRACKING from {}", session.peer_address),
+                            "Send it without the *, or the client misses invalidations.");
+    has_warned = warning.has_value();
+    if (warning) log_warning("{}", *warning);
 }
 
 }  // namespace

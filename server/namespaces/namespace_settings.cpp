@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "conf/key_prefix.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/namespaces.h"
@@ -19,7 +20,7 @@ Status check_feed_keys(const SettingsView& settings) {
         const std::string streams = space.slot_feed_prefix();
         for (const StoreSettings& store : settings.stores.all) {
             if (!space.has_feed() || store.db != space.db) continue;
-            if (streams.starts_with(store.prefix) || store.prefix.starts_with(streams))
+            if (prefixes_overlap(streams, store.prefix))
                 return Error{
                     fmt::format("The feed of namespace '{}' has a key of backing store '{}'", space.name, store.name)};
         }

@@ -20,8 +20,12 @@ Status site_create(SiteService& service, Context& cx) {
     if (service.is_active()) return Error{"ERR the server is already in a group of sites. See SITE LEAVE"};
     const std::span<const Bytes> arguments = cx.args.rest();
     if (arguments.size() > kMaxPrefixes) return Error{fmt::format("ERR a group has at most {} prefixes", kMaxPrefixes)};
-    for (const Bytes prefix : arguments) KEEL_TRY(with_code("ERR ", check_key_prefix(prefix)));
-    const SharedKeys shared{{arguments.begin(), arguments.end()}};
+    SharedKeys shared;
+    for (const Bytes argument : arguments) {
+        Result<std::string> prefix = parse_key_prefix(argument);
+        if (!prefix) return with_code("ERR ", Status{std::move(prefix).error()});
+        shared.prefixes.push_back(*std::move(prefix));
+    }
     KEEL_TRY(with_code("ERR ", check_shareable(service.deps(), shared)));
     KEEL_TRY(with_code("ERR ", check_existing_keys(cx.keyspace, shared)));
 

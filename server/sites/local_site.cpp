@@ -72,12 +72,10 @@ Status LocalSite::end_startup() {
 // During startup, a later SITE LEAVE in the AOF can still resolve a conflict.
 Status LocalSite::check_new_prefixes() {
     if (!has_started_ || site_ == nullptr) return {};
-    for (const std::string& prefix : site_->group().prefixes()) {
-        if (!looks_like_pattern(prefix)) continue;
-        log_warning("{}", pattern_prefix_warning("the group of sites", prefix,
+    if (const auto warning = kept_prefix_warning(site_->group().prefixes(), "the group of sites",
                                                  "Other keys stay local. To change the prefixes, run SITE LEAVE at all "
-                                                 "sites, and create the group again."));
-    }
+                                                 "sites, and create the group again."))
+        log_warning("{}", *warning);
     Status shareable = check_shareable(deps_, deps_.keyspace.shared);
     // The error causes a full resync.
     if (deps_.role.is_applying && !deps_.replicator.divergence_text().empty())

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "conf/key_prefix.h"
 #include "conf/settings/namespaces.h"
 #include "conf/settings/stores.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -12,8 +13,7 @@
 namespace keel::sites {
 
 bool overlaps(const SharedKeys& shared, Bytes prefix) {
-    return std::ranges::any_of(shared.prefixes,
-                               [prefix](Bytes own) { return own.starts_with(prefix) || prefix.starts_with(own); });
+    return std::ranges::any_of(shared.prefixes, [prefix](Bytes own) { return prefixes_overlap(own, prefix); });
 }
 
 Status check_key_owners(const SettingsView& settings, const SharedKeys& shared) {

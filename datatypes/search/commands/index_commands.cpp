@@ -10,6 +10,7 @@
 #include "datatypes/search/replies/info_reply.h"
 #include "datatypes/search/saved_indexes.h"
 #include "protocol/base/log.h"
+#include "protocol/base/words.h"
 
 namespace keel::search {
 
@@ -68,11 +69,10 @@ Status create_locally(Context& cx, DefinitionRequest request) {
         if (existing->definition().name == request.definition.name) catalog->drop(*existing);
     }
     // Redis accepts such a prefix.
-    const std::vector<std::string>& prefixes = request.definition.prefixes;
-    if (const auto found = std::ranges::find_if(prefixes, looks_like_pattern); found != prefixes.end()) {
-        log_warning("{}", pattern_prefix_warning("search index " + quoted(Bytes{request.definition.name}), *found,
-                                                 "Drop the index, and create it without the *."));
-    }
+    if (const auto warning =
+            kept_prefix_warning(request.definition.prefixes, "search index " + quoted(Bytes{request.definition.name}),
+                                "Drop the index, and create it without the *."))
+        log_warning("{}", *warning);
     catalog->create(cx.db(), std::move(request.definition), !request.skips_scan);
     return reply_changed(cx);
 }
