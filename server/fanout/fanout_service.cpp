@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/check.h"
 #include "server/fanout/client_query.h"
 #include "server/fanout/response_policy.h"
 #include "server/metrics/metric_sink.h"
@@ -60,6 +61,7 @@ void FanoutService::update(RoundId id, std::int64_t now_us) {
         if (!state.status() || std::ranges::any_of(state.parts(), has_error)) ++counters_.failures;
         deps_.wake_command(found->second.session_id);
     }
+    KEEL_DCHECK(found->second.retained == nullptr || found->second.retained->state().has_ended());  // the invariant
     rounds_.erase(found);
     if (rounds_.empty()) next_tick_us_ = kNeverUs;
 }

@@ -10,6 +10,7 @@
 #include "conf/settings/process.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/timeseries/rules/linked_keys.h"
+#include "protocol/base/check.h"
 #include "server/core/scheduler.h"
 #include "server/namespaces/feed_growth.h"
 #include "server/namespaces/namespace_levels.h"
@@ -21,6 +22,7 @@ namespace {
 constexpr std::int64_t kNamespaceSliceUs = 250;
 
 Error refuse_in_namespace(Namespace& space, bool is_oversized) {
+    KEEL_DCHECK(is_oversized || space.is_over_limit());  // invariant 1
     ++space.counters.refused;
     const std::string& name = space.settings().name;
     return Error{is_oversized ? fmt::format("OOM the request is larger than the maxmemory of namespace '{}'", name)
@@ -90,6 +92,8 @@ Relief NamespaceLimits::relief_of(const Limit& limit) const {
 }
 
 Room NamespaceLimits::make_room(Limit& limit, bool is_oversized) {
+    KEEL_DCHECK(limit.space.settings().max_bytes != 0);  // invariant 1
+    KEEL_DCHECK(!settings_.process.import_mode);         // invariant 2
     if (is_oversized || relief_of(limit) == Relief::none) {
         const Room room = reclaimer_.make_room(limit.limit, is_oversized);
         if (room != Room::none || is_oversized) return room;
@@ -142,6 +146,7 @@ void NamespaceLimits::each_growth(Footprint& footprint, absl::FunctionRef<bool(c
 Result<Ran> NamespaceLimits::admit(Session& session, Footprint& footprint, bool may_wait) {
     if (!is_enforced() || !has(footprint.flags(), Flag::write | Flag::may_replicate)) return Ran::done;
     if (!footprint.runs() && !footprint.is_queued()) return Ran::done;
+    KEEL_DCHECK(!session.is_obeyed);  // invariant 2
     Result<Ran> admitted = Ran::done;
     Limit* awaited = nullptr;
     each_growth(footprint, [&](const Growth& growth) {
@@ -171,6 +176,7 @@ NamespaceLimits::Limit* NamespaceLimits::evict_for_scripts(const Session& sessio
 Status NamespaceLimits::admit_from_script(const Session& session, Footprint& footprint, bool may_refuse) {
     Status admitted;
     if (!is_enforced() || !reclaimer_.may_evict()) return admitted;
+    KEEL_DCHECK(!session.is_obeyed);  // invariant 2
     each_growth(footprint, [&](const Growth& growth) {
         Namespace& space = growth.limit.space;
         const bool has_victims = !space.candidates().empty() || space.is_pending(Namespace::kCandidates);

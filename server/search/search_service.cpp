@@ -8,6 +8,7 @@
 #include "datatypes/search/indexed_keys.h"
 #include "datatypes/search/migration/module_data.h"
 #include "datatypes/search/saved_definitions.h"
+#include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -145,6 +146,7 @@ void SearchService::drop_if_idle(search::Index& index) {
     log_notice("Dropping the temporary index {} of database {} and deleting {} documents: it was not used for {} s",
                user_data(keel::quoted(definition.name)), index.db().index(), documents->size(),
                definition.idle_seconds);
+    KEEL_CHECK(!deps_.loading.active() && !deps_.role.is_replica);  // invariants 1 and 3
     const OwnWriteScope scope{deps_.own_writes, OwnWrite::index_drop};
     search::drop_index(deps_.keyspace, deps_.effects, index);
     search::delete_documents(deps_.keyspace.db(index.db().index()), deps_.effects, *documents, /*by_slot=*/false);
