@@ -35,6 +35,8 @@ SearchService::SearchService(Dependencies deps)
       saved_(std::make_unique<search::SavedDefinitions>(deps_.keyspace)),
       module_data_(std::make_unique<search::ModuleData>(deps_.keyspace)),
       pacer_(deps_.clock, deps_.settings.debug.slice_delay_us) {
+    set_enabled(false);
+    catalog_->on_create = [this] { set_enabled(true); };
     catalog_->memory_state = [this] { return memory_state(); };
     catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
     catalog_->cursors.watch_reply = [](const Context& cx) {
@@ -112,6 +114,7 @@ std::int64_t SearchService::next_work_us(std::int64_t now_us) const {
 void SearchService::cron() {
     constexpr std::int64_t kIntervalUs = 500'000;
     constexpr std::int64_t kSliceUs = 1000;
+    if (catalog_->is_empty() && !catalog_->has_work() && uncounted_bytes() == 0) set_enabled(false);
     if (deps_.role.is_replica || deps_.loading.active()) primary_since_ms_ = deps_.keyspace.now();
     if (sync_ != nullptr) sync_->cron(deps_.own_writes.allows(OwnWrite::ordinary));
     if (catalog_->is_empty() || deps_.loading.active()) return;

@@ -58,7 +58,7 @@ class SearchService final : public Service {
     // For INFO search.
     void report(MetricSink& out) const;
 
-    // ---- Service
+    // ---- Service. It is enabled while there are indexes.
 
     bool work() override;
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;

@@ -86,6 +86,7 @@ std::shared_ptr<Index> Catalog::create(const Database& db, Definition definition
     update_filters();
     if (scans) index->start_scan();
     busy_.insert(index.get());
+    on_create();
     return index;
 }
 

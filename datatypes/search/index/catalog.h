@@ -81,6 +81,7 @@ class Catalog final : private KeyObserver {
     // Only between commands, and not while loading.
     Progress step();
 
+    std::function<void()> on_create = [] {};  // of an index, without which there is no work
     std::function<MemoryState()> memory_state = [] { return MemoryState::available; };
     // Whether an atomic migration is importing the key's slot. Also on a replica, and while the AOF is loaded.
     std::function<bool(Bytes)> is_importing = [](Bytes /*key*/) { return false; };
