@@ -14,17 +14,6 @@
 
 namespace keel {
 
-namespace {
-
-constexpr ErrorText kEvenVoters{
-    "consistency-voters has to be 0 or odd: an even number tolerates no more failures than the odd number below it"};
-constexpr ErrorText kNotInCluster{
-    "consistency-election-timeout and consistency-group-name do not apply in cluster mode, where cluster-node-timeout "
-    "starts "
-    "a failover and clients follow MOVED"};
-
-}  // namespace
-
 VoterIo::VoterIo(const ReplicationDependencies& deps, repl::Node& node, FileSystem& files)
     : deps_(deps),
       node_(node),
@@ -32,17 +21,8 @@ VoterIo::VoterIo(const ReplicationDependencies& deps, repl::Node& node, FileSyst
       links_(deps.dialer, deps.settings.replication),
       older_(node) {}
 
-Status VoterIo::check_setting() const {
-    const Replication& settings = deps_.settings.replication;
-    if (deps_.settings.cluster_enabled && (settings.election_timeout_ms != 0 || !settings.group_name.empty()))
-        return kNotInCluster;
-    const std::int32_t count = settings.consistency_voters;
-    return count > 0 && count % 2 == 0 ? Status{kEvenVoters} : Status{};
-}
-
 Status VoterIo::join(const std::optional<repl::Place>& loaded) {
     file_.set_place(deps_.settings.process.directory, deps_.settings.snapshot.file + ".voter");
-    KEEL_TRY(check_setting());
     if (deps_.settings.replication.consistency_voters == 0) {
         file_.remove();
         return {};

@@ -19,8 +19,6 @@ class VoterIo {
   public:
     VoterIo(const ReplicationDependencies& deps, repl::Node& node, FileSystem& files);
 
-    // Refuses an even `consistency-voters`.
-    [[nodiscard]] Status check_setting() const;
     // Becomes a voter with the stored record, or removes the file if voting is off. `loaded`: the position of the data.
     [[nodiscard]] Status join(const std::optional<repl::Place>& loaded);
     // Stops voting, and removes the file.
