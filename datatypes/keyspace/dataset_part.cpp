@@ -102,7 +102,8 @@ Steps DatasetParts::save_in_steps(const std::function<void(Bytes, Bytes)>& emit)
     for (const DatasetPart* const part : parts_) {
         for (const PartField& field : part->fields()) {
             if (field.kind != FieldKind::stepped) continue;
-            Steps steps = part->save_in_steps(field.name, [emit, name = field.name](Bytes value) { emit(name, value); });
+            Steps steps =
+                part->save_in_steps(field.name, [emit, name = field.name](Bytes value) { emit(name, value); });
             if (!steps.has_ended()) sequence.push_back(std::move(steps));
         }
     }

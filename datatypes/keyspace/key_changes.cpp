@@ -36,7 +36,8 @@ void KeyChanges::add(KeyObserver& observer, KeyFilter filter) {
 
 void KeyChanges::remove(const KeyObserver& observer) {
     std::erase_if(observers_, [&observer](const Registration& one) { return one.observer == &observer; });
-    has_costly_observer_ = std::ranges::any_of(observers_, [](const Registration& one) { return one.filter.is_costly; });
+    has_costly_observer_ =
+        std::ranges::any_of(observers_, [](const Registration& one) { return one.filter.is_costly; });
     set_charges(charges_);
 }
 

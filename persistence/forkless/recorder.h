@@ -6,7 +6,7 @@
 //                                         `─ large value: pin ─> in steps ─^
 //
 // A value must be contiguous on the tape. While a large one is being recorded, small ones go to a side tape, which follows it.
-// So they do while the stepped fields of DatasetParts, such as the graphs of search indexes, are recorded before all keys.
+// So they do while the stepped fields of DatasetParts, such as vector graphs, are recorded before all keys.
 //
 // Invariants:
 //   1. Each key of the moment is recorded once, or is pinned until it is.

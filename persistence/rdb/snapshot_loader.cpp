@@ -165,7 +165,8 @@ Status SnapshotLoader::take_field(std::string name, Bytes value) {
     DatasetPart* const part =
         keyspace_.parts.find([&name](const PartField& field) { return field.name == name && is_aux(field.kind); });
     if (part != nullptr) return load_into(*part, name, value);
-    KEEL_TRY(const bool is_taken, options_.witness != nullptr ? options_.witness->on_field(name, value) : Result<bool>{false});
+    Witness* const witness = options_.witness;
+    KEEL_TRY(const bool is_taken, witness != nullptr ? witness->on_field(name, value) : Result<bool>{false});
     if (!is_taken && facts_.size() < kMostFacts) facts_.emplace_back(std::move(name), std::string{value});
     return {};
 }
@@ -211,7 +212,8 @@ Status SnapshotLoader::read_module_aux() {
     DatasetPart* const part =
         keyspace_.parts.find([&name](const PartField& field) { return field.name == name && is_module(field.kind); });
     if (part != nullptr) return part->load_module(record);
-    KEEL_TRY(const bool is_taken, options_.witness != nullptr ? options_.witness->on_module(record) : Result<bool>{false});
+    Witness* const witness = options_.witness;
+    KEEL_TRY(const bool is_taken, witness != nullptr ? witness->on_module(record) : Result<bool>{false});
     return is_taken ? Status{} : skip_module_data(name, from);
 }
 

@@ -13,8 +13,8 @@
 //   1. A key is in the keyspace, or shown to the witness, only after its whole value was read and found sound.
 //   2. An error names the offset, the key if there is one, and the reason.
 //   3. Keys wait in small groups before they are looked up and inserted; after an error or the end none waits.
-//   4. Module data that no DatasetPart takes is passed over and listed in skipped(). A key whose value is a module's is an error:
-//      it would be gone with the next save.
+//   4. Module data that no DatasetPart takes is passed over and listed in skipped(). A key whose value is a
+//      module's is an error: it would be gone with the next save.
 #pragma once
 
 #include <array>

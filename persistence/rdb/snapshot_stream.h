@@ -31,9 +31,9 @@ struct SnapshotContent {
     std::vector<std::pair<std::string, std::string>> facts{};  // aux fields
     bool without_keys = false;                                 // the functions alone
     bool without_functions = false;
-    std::optional<Snapshot::CompatibleWith> form{};            // else as the settings say
-    std::optional<SlotFilter> slots{};                         // only their keys, and no parts; for cluster mode
-    bool as_payloads = false;                                  // each value in its own RDB version, as by DUMP
+    std::optional<Snapshot::CompatibleWith> form{};  // else as the settings say
+    std::optional<SlotFilter> slots{};               // only their keys, and no parts; for cluster mode
+    bool as_payloads = false;                        // each value in its own RDB version, as by DUMP
 };
 
 struct SnapshotPlan {

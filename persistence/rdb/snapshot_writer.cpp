@@ -24,7 +24,9 @@ class SnapshotWriter {
                                       : fmt::format("{}{:04}", kRedisMagic, dialect.version));
         for (const auto& [name, value] : plan_.facts) write_aux(name, value);
         KEEL_TRY(write_fields(/*after_keys=*/false));
-        stream_.stepped_sink = [this](Bytes name, Bytes value) { return write_value({name, FieldKind::stepped}, value); };
+        stream_.stepped_sink = [this](Bytes name, Bytes value) {
+            return write_value({name, FieldKind::stepped}, value);
+        };
         KEEL_TRY(stream_.each_key([this](const SavedKey& key, SnapshotStream::SaveValue save_value) {
             write_key(key);
             save_value(out_);

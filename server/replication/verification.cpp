@@ -41,8 +41,8 @@ class DatasetScanner final : public repl::verify::Scanner {
 
     void begin_scan(std::uint64_t salt, repl::verify::Summary& summary) override {
         const auto add_item = [&](const PartField& field, Bytes item, Bytes content) {
-            const std::string name = field.kind == FieldKind::function ? std::string{item}
-                                                                       : repl::verify::kIndexMark + std::string{item};
+            const std::string name =
+                field.kind == FieldKind::function ? std::string{item} : repl::verify::kIndexMark + std::string{item};
             const std::uint64_t name_hash = salted_name_hash(salt, repl::verify::kLibraryDb, name);
             summary.add({repl::verify::kLibraryDb, name, name_hash, HashChain{name_hash}.add(content).value()});
         };

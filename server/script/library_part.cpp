@@ -16,7 +16,8 @@ void write_function_load(Bytes code, PartField::CommandSink write) {
     write(std::array<Bytes, 3>{"FUNCTION", "LOAD", code});
 }
 
-constexpr PartField kLibraryField{.name = rdb::kFunctionField, .kind = FieldKind::function, .to_command = write_function_load};
+constexpr PartField kLibraryField{
+    .name = rdb::kFunctionField, .kind = FieldKind::function, .to_command = write_function_load};
 
 }  // namespace
 
