@@ -14,20 +14,28 @@ A rule is (tags, outcome). The first rule whose tags a request has applies; with
     Excluded(reason)    the combination cannot exist
 
 Invariant: a write has changed its key if and only if it runs. Otherwise its outcome ends with ", applied" or ", not applied".
+
+OWN_WRITES is a second table, for the writes that the server makes outside a client's command (server/core/own_write_rules.h).
+admission_own_writes.py causes and observes them. A write that a state stops must happen once the state has ended.
 """
 import contextlib
+import pathlib
+import re
+import time
 from typing import Callable, NamedTuple
 
 import pytest
 
+import admission_own_writes as own
 import admission_states as states
 import aof
 import peers
 from admission_origins import LIBRARY, RUNS, STORED, TAG, client_requests, stream_requests
 from admission_states import Site
 from group import together
-from keel import free_port, keel_only, plain_only, wait_for
+from keel import ROOT, free_port, keel_only, plain_only, wait_for
 from resp import encode
+from site_harness import start_site
 
 pytestmark = [keel_only, plain_only]
 REPLAYED_KEYS = 15  # a command writes 1 key, a transaction 2, a legacy script 4, and a script with a shebang 8
@@ -353,3 +361,117 @@ def test_no_state_restricts_the_replay_of_the_aof(start, tmp_path, name, kind):
 def test_every_rule_applies_to_a_request(name):
     used = [rule_for(STATES[name], request) for request in client_requests()]
     assert [rule for rule in STATES[name].rules if rule not in used] == []
+
+
+# ---- The server's own writes
+
+class OwnState(NamedTuple):
+    restrict: Callable
+    config: dict = {}
+    size: int = 1  # the servers that it needs in the restricted shard
+
+
+OWN_STATES = {
+    "loading": OwnState(own.loading),
+    "replica": OwnState(own.demoted, {"replica-ignore-maxmemory": "no"}, size=2),
+    "replica_without_limit": OwnState(own.demoted, size=2),
+    "pause": OwnState(own.writes_paused),
+    "import_mode": OwnState(states.setting("import-mode", "yes", "no")),
+    "expiry_off": OwnState(own.expiry_off),
+    "snapshot_buffer": OwnState(own.full_snapshot_buffer, own.FORKLESS),
+    "no_majority": OwnState(own.no_majority, size=3),
+    "too_few_replicas": OwnState(states.setting("min-replicas-to-write", 2, 0)),
+    "failed_aof": OwnState(states.failed_aof),
+    "older_voter": OwnState(own.older_voter, size=3),
+    "migrate_locks": OwnState(own.key_in_flight),
+}
+RUN, STOP = "runs", "stops"
+GONE = Excluded("a replica loads only at startup or for a full resynchronization, and has no record of its own keys then")
+LEAD = Excluded("a state of a primary")
+SYNC = Excluded("on a replica, MIGRATE blocks the server and locks nothing")
+OWN_WRITES = {
+    # The columns are OWN_STATES.
+    #                  load  repl  nolim pause impor expir snaps major few   AOF   older migrate
+    "expiry":         (STOP, STOP, STOP, STOP, STOP, STOP, STOP, RUN,  RUN,  RUN,  RUN,  RUN),
+    "replica_expiry": (GONE, RUN,  RUN,  STOP, STOP, STOP, STOP, LEAD, RUN,  RUN,  LEAD, SYNC),
+    "shared_expiry":  (STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP, RUN,  STOP, RUN,  RUN),
+    "index_drop":     (STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP, STOP),
+    # Under import-mode the gate is open, but the server acts as under noeviction.
+    "eviction":       (STOP, RUN,  STOP, STOP, STOP, RUN,  STOP, RUN,  RUN,  RUN,  RUN,  RUN),
+    "loaded_row":     (STOP, STOP, STOP, STOP, RUN,  RUN,  RUN,  STOP, RUN,  STOP, RUN,  RUN),
+    "store_upkeep":   (STOP, STOP, STOP, STOP, RUN,  RUN,  STOP, RUN,  RUN,  RUN,  RUN,  RUN),
+    "merge":          (STOP, STOP, STOP, STOP, RUN,  RUN,  RUN,  STOP, RUN,  STOP, RUN,  RUN),
+    "site_group":     (STOP, STOP, STOP, STOP, RUN,  RUN,  RUN,  STOP, STOP, STOP, RUN,  RUN),
+    "feed_event":     (STOP, STOP, STOP, RUN,  STOP, RUN,  RUN,  RUN,  RUN,  RUN,  RUN,  RUN),
+    "control_record": (STOP, STOP, STOP, STOP, RUN,  RUN,  RUN,  RUN,  RUN,  RUN,  RUN,  RUN),
+    "slot_deletion":  (STOP, STOP, STOP, STOP, RUN,  RUN,  STOP, RUN,  RUN,  RUN,  RUN,  RUN),
+    "ordinary":       (STOP, STOP, STOP, STOP, RUN,  RUN,  RUN,  STOP, STOP, STOP, STOP, RUN),
+}
+
+
+def watch(probes, awaited, until=0):
+    """The probes whose write has happened, once the awaited ones have and the time `until` has passed.
+    A missing write is reported with the other outcomes."""
+    happened = set()
+
+    def is_over():
+        is_late = time.monotonic() >= until
+        happened.update([probe for probe in probes if probe not in happened and probe.has_happened()])
+        return is_late and happened >= set(awaited)
+    with contextlib.suppress(AssertionError):
+        wait_for(is_over, pause=0.03)
+    return happened
+
+
+def observe_own_writes(state, expected):
+    """The outcome of each probe. `expected` decides only which writes are waited for."""
+    probes = list(expected)
+    with contextlib.ExitStack() as restrictions:
+        for site in dict.fromkeys(probe.site for probe in probes):
+            restrictions.enter_context(contextlib.contextmanager(OWN_STATES[state].restrict)(site))
+            if state != "expiry_off":
+                site.run("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+        for probe in probes:
+            probe.trigger()
+        until = max(probe.due_time(time.monotonic()) for probe in probes if expected[probe] == STOP)
+        early = watch(probes, [probe for probe in probes if expected[probe] == RUN], until)
+    rest = [probe for probe in probes if probe not in early]
+    late = watch(rest, rest)
+    return {probe: RUN if probe in early else STOP if probe in late else "never happens" for probe in probes}
+
+
+@pytest.mark.parametrize("state", OWN_STATES)
+def test_the_servers_own_writes(start, state):
+    """The topologies run together, so that their waits overlap."""
+    _, config, size = OWN_STATES[state]
+    column = {kind: dict(zip(OWN_STATES, row, strict=True))[state] for kind, row in OWN_WRITES.items()}
+    column = {kind: outcome for kind, outcome in column.items() if not isinstance(outcome, Excluded)}
+    topologies = [own.standalone_primary, own.cluster_primary] + ([own.writable_replica] if "replica_expiry" in column else [])
+    with contextlib.ExitStack() as cleanup:
+        expected = {probe: column[probe.kind] for topology in topologies
+                    for probe in topology(own.WritingSite(start, None, {**own.CONFIG, **config}, cleanup), size)}
+        assert {probe.kind for probe in expected} == set(column)
+        outcomes = observe_own_writes(state, expected)
+    wrong = ["%s (%s): %s; expected: %s" % (probe.kind, type(probe).__name__, outcome, expected[probe])
+             for probe, outcome in outcomes.items() if outcome != expected[probe] and not (outcome == RUN and probe.site.has_lapsed)]
+    if wrong:
+        pytest.fail("\n".join(wrong), pytrace=False)
+
+
+def test_the_source_of_an_import_still_reads_expired_shared_keys(start):
+    site = start_site(start, "eu", {"import-mode": "yes"})
+    site.run("SITE CREATE cart:; CLIENT IMPORT-SOURCE ON; SET cart:1 a PX 1; SET local:1 b PX 1")
+    time.sleep(0.5)  # five heartbeats, after each of which the site could expire its key
+    assert site.run("GET cart:1; GET local:1") == [b"a", b"b"]
+    site.run("CLIENT IMPORT-SOURCE OFF; CONFIG SET import-mode no")
+    wait_for(lambda: site.server.info("stats")["expired_keys"] == "2", what="the expiry of both keys")
+
+
+def test_the_table_of_own_writes_has_every_kind_and_state():
+    source = re.sub("//.*", "", pathlib.Path(ROOT, "server/core/own_write_rules.h").read_text())
+
+    def enumerators(name):
+        body = re.search(r"enum class %s\b[^{]*{([^}]*)}" % name, source)[1]
+        return re.findall(r"(?:^|,)\s*(\w+)", body)
+    assert enumerators("OwnWrite") == list(OWN_WRITES)
+    assert enumerators("StopState") == ["none", *OWN_STATES]
