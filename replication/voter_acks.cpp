@@ -18,6 +18,7 @@ void VoterAcks::begin_epoch(std::uint64_t epoch) {
     epoch_ = epoch;
     epoch_start_us_ = quorum_us_ = clock_.steady_us();
     checked_us_ = grace_until_us_ = 0;
+    has_quorum_ = true;
     last_ack_us_.clear();
     departed_.clear();
 }
@@ -142,8 +143,12 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
     }
     warn_of_duplicates();
     std::sort(times.rbegin(), times.rend());
+    const std::int64_t earlier_us = quorum_us_;
     if (is_current && times.size() >= list.majority()) quorum_us_ = std::max(quorum_us_, times[list.majority() - 1]);
-    return now_us - quorum_us_ < timeout_us || now_us < grace_until_us_;
+    // A stall excuses silence, but only a new response ends the loss of the majority.
+    if (has_quorum_ || quorum_us_ != earlier_us)
+        has_quorum_ = now_us - quorum_us_ < timeout_us || now_us < grace_until_us_;
+    return has_quorum_;
 }
 
 bool VoterAcks::is_quorum_overdue(std::int32_t hz) const {

@@ -82,6 +82,7 @@ class VoterAcks {
     std::int64_t epoch_start_us_ = 0;
     std::int64_t quorum_us_ = 0;  // when a majority last responded
     std::int64_t checked_us_ = 0;
+    bool has_quorum_ = true;           // at that time
     std::int64_t grace_until_us_ = 0;  // voters may still be running a command that was slow here
     std::int64_t warned_us_ = -3'600'000'000;
     std::map<std::string, std::int64_t> last_ack_us_;  // by voter id

@@ -59,7 +59,6 @@ class WritingSite(states.Site):
         self.link = None
         self.source = None       # in a cluster, the primary of the other shard
         self.paused_writes = []  # a pause begins just before them, in the same transaction
-        self.has_lapsed = False  # the state did not last without interruption
         self.wake = [["SELECT", STATE_DB], ["SET", TAG + "unlogged", 1]]
 
     def connect_admin(self):
@@ -434,14 +433,6 @@ def demoted(site):
         linked(site.server)
     yield
     clusters.order(site.server, "FAILOVER", "TAKEOVER")
-
-
-def no_majority(site):
-    """A primary that stalls for 250 ms, as on a loaded machine, assumes for another second that it has a majority."""
-    known = len(site.server.log())
-    with contextlib.contextmanager(states.no_quorum)(site):
-        yield
-        site.has_lapsed = "A majority of the voters responds again" in site.server.log()[known:]
 
 
 def writes_paused(site):

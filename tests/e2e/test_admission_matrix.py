@@ -379,7 +379,7 @@ OWN_STATES = {
     "import_mode": OwnState(states.setting("import-mode", "yes", "no")),
     "expiry_off": OwnState(own.expiry_off),
     "snapshot_buffer": OwnState(own.full_snapshot_buffer, own.FORKLESS),
-    "no_majority": OwnState(own.no_majority, size=3),
+    "no_majority": OwnState(states.no_quorum, size=3),
     "too_few_replicas": OwnState(states.setting("min-replicas-to-write", 2, 0)),
     "failed_aof": OwnState(states.failed_aof),
     "older_voter": OwnState(own.older_voter, size=3),
@@ -453,7 +453,7 @@ def test_the_servers_own_writes(start, state):
         assert {probe.kind for probe in expected} == set(column)
         outcomes = observe_own_writes(state, expected)
     wrong = ["%s (%s): %s; expected: %s" % (probe.kind, type(probe).__name__, outcome, expected[probe])
-             for probe, outcome in outcomes.items() if outcome != expected[probe] and not (outcome == RUN and probe.site.has_lapsed)]
+             for probe, outcome in outcomes.items() if outcome != expected[probe]]
     if wrong:
         pytest.fail("\n".join(wrong), pytrace=False)
 

@@ -192,3 +192,13 @@ def test_strong_writes_survive_the_crash_of_all(start):
         server.expect_exit = False
         server.start(ready="loading")
     wait_for(lambda: any(call(server, "CONSISTENCY", "STRONG", "GET", "n") == b"100" for server in servers), 40)
+
+
+def test_a_stall_does_not_restore_a_lost_majority(start):
+    primary, *others = voter_group(start)
+    with stopped(others[0]), stopped(others[1]), primary.client() as c:
+        wait_for(lambda: code(c("SET", "k", 1)) == "NOREPLICAS", 30)
+        for _ in range(2):
+            assert (c("DEBUG", "SLEEP", 0.4), c("PING")) == ("OK", "PONG")
+            assert code(c("SET", "k", 2)) == "NOREPLICAS"
+    wait_for(lambda: call(primary, "SET", "k", 3) == "OK", 30)
