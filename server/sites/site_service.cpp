@@ -213,7 +213,8 @@ void SiteService::expire_keys(std::int64_t end_us) {
 
 // Each heartbeat costs an fsync at every site, so an idle group sends few.
 std::int64_t SiteService::next_heartbeat_us() const {
-    return heartbeat_us_ + (site_->has_recent_changes() || first_expired() != nullptr ? 100'000 : 1'000'000);
+    const bool awaits_expiry = first_expired() != nullptr && deps_.own_writes.allows(OwnWrite::shared_expiry);
+    return heartbeat_us_ + (site_->has_recent_changes() || awaits_expiry ? 100'000 : 1'000'000);
 }
 
 std::int64_t SiteService::next_site_work_us(std::int64_t now_us) const {

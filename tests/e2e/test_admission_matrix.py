@@ -461,7 +461,7 @@ def test_the_servers_own_writes(start, state):
 def test_the_source_of_an_import_still_reads_expired_shared_keys(start):
     site = start_site(start, "eu", {"import-mode": "yes"})
     site.run("SITE CREATE cart:; CLIENT IMPORT-SOURCE ON; SET cart:1 a PX 1; SET local:1 b PX 1")
-    time.sleep(0.5)  # five heartbeats, after each of which the site could expire its key
+    time.sleep(0.5)  # time in which a site that is not importing expires its key
     assert site.run("GET cart:1; GET local:1") == [b"a", b"b"]
     site.run("CLIENT IMPORT-SOURCE OFF; CONFIG SET import-mode no")
     wait_for(lambda: site.server.info("stats")["expired_keys"] == "2", what="the expiry of both keys")
