@@ -8,6 +8,7 @@
 #include "datatypes/command/context.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/saved_indexes.h"
+#include "protocol/base/check.h"
 #include "protocol/resp/reply_cursor.h"
 #include "protocol/resp/request_writer.h"
 
@@ -87,6 +88,7 @@ std::string SharedDefinitions::body_in_catalog(const DefinitionKey& key) const {
 }
 
 void SharedDefinitions::record_change(const DefinitionKey& key, const DefinitionVersion& version, bool skips_scan) {
+    KEEL_DCHECK(node_id != nullptr);  // invariant 3: only a cluster sets it
     if (key.db >= keyspace_.count()) return;
     if (const auto next = table_.successor(key, body_in_catalog(key), version, skips_scan)) table_.put(*next);
 }
@@ -170,6 +172,7 @@ void SharedDefinitions::apply_dictionary(const DefinitionRecord& record) {
 }
 
 void SharedDefinitions::replay(const DefinitionRecords& records) {
+    [[maybe_unused]] const std::size_t keys = keyspace_.keys();
     std::map<int, std::set<Bytes>> changed_indexes;  // by database
     for (const DefinitionRecord& record : records) {
         const DefinitionRecord* const known = table_.find(record.key);
@@ -192,6 +195,7 @@ void SharedDefinitions::replay(const DefinitionRecords& records) {
             if (names.contains(target_of(at->second))) apply_alias(at->second);
         }
     }
+    KEEL_DCHECK(keyspace_.keys() == keys);  // invariant 1
 }
 
 void SharedDefinitions::load(const DefinitionRecords& records) {

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/base/check.h"
 #include "server/acl/users.h"
 #include "server/cluster/cluster_node.h"
 #include "server/core/request_tracer.h"
@@ -132,6 +133,7 @@ Status ShardSessions::open(Context& cx) {
 }
 
 void ShardSessions::open_local(Session& session) {
+    KEEL_DCHECK(!session.loopback && !session.unix_socket);  // invariant 3
     links_[session.id] = {node_user_};
     session.rights = idle_user_;
     session.authenticated = session.known = true;
@@ -180,6 +182,8 @@ Status ShardSessions::begin_request(Context& cx, Link& link) {
     if (db < 0 || db >= deps_.keyspace.count()) return Error{"ERR DB index is out of range"};
 
     Session& session = session_of(cx);
+    KEEL_DCHECK(!session.loopback);                                                   // invariant 3
+    KEEL_DCHECK(user->name() == link.user->name() || may_act_as_others(*link.user));  // invariant 2
     session.rights = std::move(user);
     session.is_eventual = false;
     if (std::ranges::count(replying_, &session) == 0) replying_.push_back(&session);
@@ -198,6 +202,7 @@ Status ShardSessions::begin(Context& cx) {
     if (found == links_.end()) return kNoShardLink;
     session.rights = idle_user_;
     Status status = begin_request(cx, found->second);
+    KEEL_DCHECK(status || session.rights == idle_user_);  // invariant 1
     if (!status) deps_.clients.close(session, /*politely=*/true);
     return status;
 }

@@ -4,10 +4,11 @@
 // and protocol of the coordinator's client, so the command takes the ordinary path of a request.
 //
 // Invariants:
-//   1. Outside BEGIN and END, the session may run nothing. So a command whose BEGIN was refused is refused too.
+//   1. Outside BEGIN and END, the session may run nothing. So a command whose BEGIN was refused is refused too. Only AUTH,
+//      HELLO and RESET, which no coordinator sends there, give it the permissions that a new connection would get.
 //   2. A link acts as another user only if its own has the rule +shardlink by name, or could grant that to itself. Categories
 //      such as +@all do not suffice, because they would widen existing users.
-//   3. A link never counts as local for `enable-protected-configs`.
+//   3. A link counts as local for `enable-protected-configs` only on the Unix socket, which no coordinator uses.
 #pragma once
 
 #include <memory>

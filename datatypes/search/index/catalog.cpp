@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/catalog.h"
 
+#include "protocol/base/check.h"
+
 namespace keel::search {
 
 Catalog::Catalog(Keyspace& keyspace, LazyFree& lazy_free)
@@ -43,6 +45,7 @@ std::vector<std::shared_ptr<Index>> Catalog::all() const {
 Catalog::Totals Catalog::totals() const {
     Totals sum;
     for (const std::shared_ptr<Index>& index : all()) {
+        KEEL_DCHECK(!index->has_work() || busy_.contains(index.get()));  // invariant 3
         ++sum.indexes;
         sum.scanning_indexes += index->is_scanning() ? 1 : 0;
         sum.documents += index->contents().size();
@@ -153,6 +156,7 @@ void Catalog::after_change(const Database& db, const Key& key, const Entry* now,
 void Catalog::on_reset(const Database& db) {
     unreported_keys_ = 0;
     while (!indexes(db).empty()) drop(*indexes(db).begin()->second);
+    KEEL_DCHECK(!groups_.contains(&db));  // invariant 2
 }
 
 // ---- Background work
@@ -169,6 +173,7 @@ void Catalog::schedule(Index& index) {
 
 Progress Catalog::step() {
     if (has_stale_filters_) update_filters();
+    KEEL_DCHECK(!groups_.empty() || busy_.empty());  // invariant 1
     for (std::size_t left = busy_.size(); left > 0; --left) {
         const auto next = busy_.upper_bound(last_stepped_);
         last_stepped_ = next == busy_.end() ? *busy_.begin() : *next;

@@ -2,11 +2,13 @@
 #include "datatypes/search/index/spelling_dictionaries.h"
 
 #include "datatypes/search/index/contents.h"
+#include "protocol/base/check.h"
 
 namespace keel::search {
 
 std::shared_ptr<const WordList> SpellingDictionaries::find(const Database& db, Bytes name) const {
     const auto found = lists_.find({&db, std::string{name}});
+    KEEL_DCHECK(found == lists_.end() || !found->second->words.empty());  // invariant 1
     return found == lists_.end() ? nullptr : found->second;
 }
 
