@@ -138,7 +138,7 @@ bool StreamReader::add_control(const Request& request, Bytes name) {
         const Bytes text = request.count == 2 ? words_[request.first + 1] : Bytes{};
         if (text.starts_with(kRecord)) records_.emplace_back(text.substr(kRecord.size()));
         ends_batch_ = text.starts_with(kVerifyRecord);
-        return !text.starts_with(rdb::kSlotMigrationPrefix);  // that is part of the dataset
+        return !rdb::is_part_record(text);
     }
     if (!equal_nocase(name, "replconf")) return false;
     if (request.count < 2 || !equal_nocase(words_[request.first + 1], "getack")) return true;

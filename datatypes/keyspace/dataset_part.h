@@ -22,7 +22,8 @@
 //   3. A field belongs to one part. Its name and the format of its values are a file format.
 //   4. A part is registered before any data is loaded, and is destroyed before its keyspace.
 //
-// Not here: changes between snapshots. They are write commands, which reach the AOF and replicas through Effects.
+// Not here: changes between snapshots. They are write commands or such PINGs, which reach the AOF and replicas
+// through Effects.
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -67,7 +68,7 @@ struct PartField {
     Bytes name;  // a literal without spaces
     FieldKind kind = FieldKind::aux;
     // The command that restores a value, for an AOF base without the RDB preamble. It may run on any thread.
-    // Null: PING "name value", which other servers ignore.
+    // Null: PING "name value", which other servers ignore. The name must then begin with "keel-".
     void (*to_command)(Bytes value, CommandSink write) = nullptr;
 };
 

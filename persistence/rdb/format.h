@@ -18,6 +18,10 @@ inline constexpr Bytes kFunctionField = "function";
 inline constexpr Bytes kSlotMigrationField = "keel-slot-migration";
 // In an AOF or a replication stream, such a record is the argument of a PING, behind this prefix.
 inline constexpr Bytes kSlotMigrationPrefix = "keel1-slot-migration ";
+// Whether the argument of a PING is a value of a DatasetPart. It is data: replicas apply it, and AOFs and backups keep it.
+[[nodiscard]] constexpr bool is_part_record(Bytes text) {
+    return text.starts_with("keel-") || text.starts_with(kSlotMigrationPrefix);
+}
 
 // A snapshot begins with one of these names, and digits behind it: the version.
 inline constexpr Bytes kRedisMagic = "REDIS";

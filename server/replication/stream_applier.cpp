@@ -35,7 +35,7 @@ bool can_be_queued(const Call& call, int databases) {
     if (call.command->is(Flag::write)) return call.first_key_at != 0 || call.command->is(Flag::movablekeys);
     if (call.command->is(Flag::may_replicate) && call.first_key_at != 0) return true;  // PFCOUNT
     const Bytes name = call.command->name();
-    if (name == "ping") return !call.words.back().starts_with(rdb::kSlotMigrationPrefix);
+    if (name == "ping") return !rdb::is_part_record(call.words.back());
     // An AOF that selects a missing database cannot be loaded.
     if (call.command->is(Flag::selects_db)) return parse_integer(call.words.back()).value_or(databases) < databases;
     static constexpr Bytes kNames[] = {"multi", "exec", "replconf", "publish", "spublish"};

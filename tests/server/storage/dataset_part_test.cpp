@@ -10,7 +10,9 @@
 #include "conf/settings/aof.h"
 #include "conf/settings/process.h"
 #include "conf/settings/snapshot.h"
+#include "replication/stream_reader.h"
 #include "server/debug/digest.h"
+#include "server/replication/stream_applier.h"
 #include "server/server.h"
 #include "server/turn_end.h"
 #include "tests/support/fake_machine.h"
@@ -23,7 +25,7 @@ using Notes = std::vector<std::string>;
 
 class NotesPart final : public DatasetPart {
   public:
-    explicit NotesPart(Keyspace& keyspace) : DatasetPart({{.name = "test-notes"}}) { keyspace.parts.add(*this); }
+    explicit NotesPart(Keyspace& keyspace) : DatasetPart({{.name = "keel-notes"}}) { keyspace.parts.add(*this); }
 
     [[nodiscard]] SavedValues save(Bytes /*field*/) const override { return SavedValues{notes}; }
     Status load(Bytes /*field*/, Bytes note) override {
@@ -108,6 +110,31 @@ TEST_CASE_METHOD(ServerWithNotes, "dataset part: it survives an AOF rewrite, wit
     CHECK((part->notes == sample));
 }
 
+// Keeps what a replica would append to its AOF.
+struct LoggedStream final : repl::StreamListener {
+    void on_applied(const repl::AppliedPart& applied) override { logged += applied.data ? applied.bytes : Bytes{}; }
+    void on_ack_wanted(bool /*now*/, bool /*fsync*/) override {}
+    void on_record(Bytes /*text*/) override {}
+
+    std::string logged;
+};
+
+TEST_CASE_METHOD(ServerWithNotes, "dataset part: a replica applies and logs its PINGs, and no others") {
+    start();
+    std::string stream;
+    append_request(stream, {"PING", "keel-notes from the primary"});
+    append_request(stream, {"PING", "keel-notes-of-another-release 1"});
+    const std::string data = stream;
+    append_request(stream, {"PING", "keel1 time 1"});
+    append_request(stream, {"PING"});
+    LoggedStream listener;
+    repl::StreamReader reader{server->replicator.applier(), listener};
+    reader.begin(0);
+    CHECK(reader.take(stream, stream.size()).bytes == stream.size());
+    CHECK((part->notes == Notes{"from the primary"}));
+    CHECK(listener.logged == data);
+}
+
 TEST_CASE_METHOD(ServerWithNotes, "dataset part: FLUSHALL keeps it, and a full resync replaces it") {
     start();
     CHECK(server->keyspace.parts.are_empty());
@@ -140,7 +167,7 @@ TEST_CASE_METHOD(ServerWithNotes, "dataset part: digests cover it while it has s
 
     Notes items;  // as VERIFY names them
     part->digest([&items](const PartField& /*field*/, Bytes name, Bytes /*content*/) { items.emplace_back(name); });
-    CHECK(items == Notes{"test-notes"});
+    CHECK(items == Notes{"keel-notes"});
 }
 
 }  // namespace

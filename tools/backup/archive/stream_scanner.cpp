@@ -19,7 +19,7 @@ StreamItem classify_ping(Bytes text) {
         return {Kind::time_record, std::max<std::int64_t>(parse_integer(text.substr(kTime.size())).value_or(0), 0)};
     if (text.starts_with("keel1 epoch ")) return {Kind::time_record, 0};  // the new primary may not record times
     if (text.starts_with(rdb::kSlotMigrationPrefix)) return {.kind = Kind::bookkeeping, .is_migration = true};
-    return {Kind::transient};
+    return {rdb::is_part_record(text) ? Kind::write : Kind::transient};
 }
 
 StreamItem classify_cluster_command(Bytes subcommand) {
