@@ -87,7 +87,7 @@ void add_snapshot(Rows& rows) {
 void add_aof(Rows& rows) {
     rows.push_back(
         yes_no("appendonly", aof<&Aof::enabled>,
-               {kPublic, compared::appendonly, Hook::aof_users | Hook::aof, ParameterFlag::not_loading},
+               {kPublic, compared::appendonly, Hook::guarantees | Hook::aof, ParameterFlag::not_loading},
                "Enable the append-only file (AOF). appendfsync determines how many writes a power failure can lose."));
     rows.push_back(
         string("appendfilename", aof<&Aof::file>, {kPublic, kLocal, kAtStartup}, "Prefix of the AOF file names.")

@@ -144,7 +144,7 @@ void add_primary(Rows& rows) {
 
 void add_voters(Rows& rows) {
     rows.push_back(integer("consistency-voters", repl<&Replication::consistency_voters>, {0, 9},
-                           {kPublic, compared::voter_count, Hook::voters},
+                           {kPublic, compared::voter_count, Hook::guarantees | Hook::voters},
                            "Number of voting servers. A write acknowledged by a majority of them (see WAIT) survives "
                            "failover. 0 disables voting.")
                        .checked(checks::voter_count));

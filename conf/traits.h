@@ -53,7 +53,7 @@ enum class Hook : std::uint8_t {
     directory,
     stores,
     namespaces,
-    aof_users,
+    guarantees,
     file_limit,
     locale,
     oom_score,

@@ -18,6 +18,7 @@
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
+#include "replication/node.h"
 #include "server/cluster/cluster_node.h"
 #include "server/features.h"
 #include "server/http/metrics_port.h"
@@ -104,11 +105,16 @@ Status check_namespace_change(const Server& server) {
     return sites::check_key_owners(server.settings, server.keyspace.shared);
 }
 
-// Without voters, a namespace has no level to lose.
-Status check_aof_users(const Server& server) {
-    if (server.settings.aof.enabled) return {};
-    if (server.shares_keys) return Error{"a site needs its AOF. Run SITE LEAVE first"};
-    if (server.settings.replication.consistency_voters == 0) return {};
+// Switching the AOF or voting off must not stop keys that are being served. A primary without its majority serves none
+// with a level, and its recovery switches voting off.
+Status check_guarantees(const Server& server) {
+    const bool stops_aof = !server.settings.aof.enabled && server.append_log.on();
+    if (stops_aof && server.shares_keys) return Error{"a site needs its AOF. Run SITE LEAVE first"};
+    const repl::VoterGroup& voters = server.replicator.node().voters();
+    const bool has_majority =
+        voters.active() && !server.role.is_replica && voters.record().voters.formed && !voters.lacks_majority();
+    const bool is_voter = server.settings.replication.consistency_voters > 0;
+    if (is_voter ? !stops_aof : !has_majority) return {};
     for (const NamespaceSettings& space : server.settings.namespaces.all) {
         KEEL_TRY(check_namespace_level(server.settings, space));
     }
@@ -165,7 +171,7 @@ Status SettingHooks::run_hook(Hook hook) {
         case Hook::directory: break;  // Config has entered it
         case Hook::stores: return check_store_change(server);
         case Hook::namespaces: return check_namespace_change(server);
-        case Hook::aof_users: return check_aof_users(server);
+        case Hook::guarantees: return check_guarantees(server);
         case Hook::file_limit: return raise_client_limit(server.settings);
         case Hook::locale: return set_collation(server.settings.process);
         case Hook::oom_score: return apply_oom_score(server.settings.process, server.role.is_replica);

@@ -107,10 +107,11 @@ def test_one_fsync_confirms_an_order_among_many_other_writes(start, voters):
         assert order.read() == "OK"
 
 
-def test_the_aof_that_its_level_needs_cannot_be_turned_off(start):
+def test_settings_that_its_level_needs_cannot_be_turned_off(start):
     with single_voter(start, ORDERS).client() as c:
         assert c("SET", "order:1", 1) == "OK"
         assert "needs `appendonly yes`" in c("CONFIG", "SET", "appendonly", "no")
+        assert "needs `consistency-voters`" in c("CONFIG", "SET", "consistency-voters", 0)
         assert c("SET", "order:2", 1) == "OK"
 
 
