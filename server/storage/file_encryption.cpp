@@ -129,7 +129,6 @@ bool FileEncryption::uses_keys() const {
 Status FileEncryption::start() {
     KEEL_TRY(prepare_keys());
     install_keys();
-    startup_key_file_ = key_file_;
     note_own_snapshot(deps_.snapshots.path());  // startup loads it, finds that the AOF covers it, or marks it unread
     if (!conversion_) return {};
     conversion_->is_from_startup = true;
@@ -258,9 +257,8 @@ void FileEncryption::cron() {
 void FileEncryption::begin_scan() {
     constexpr std::int64_t kPeriodUs = 1'000'000;
     next_scan_us_ = deps_.clock.steady_us() + kPeriodUs;
-    const bool was_changed = deps_.settings.process.encryption_key_file != startup_key_file_;
     // The key files come first: the operator may remove a key as soon as no data file needs it.
-    auto job = [scanned = paths(), key_file = key_file_, command = was_changed ? command_ : StartCommand{}] {
+    auto job = [scanned = paths(), key_file = key_file_, command = command_] {
         Scan scan;
         if (!key_file.empty()) scan.in_use = KeyFile{key_file, load_key_file(key_file)};
         if (const std::optional<std::string> path = configured_key_file(command))

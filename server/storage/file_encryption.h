@@ -120,7 +120,6 @@ class FileEncryption {
     const StorageDependencies& deps_;
     std::function<bool()> is_receiving_;
     const StartCommand command_;
-    std::string startup_key_file_;
     std::string key_file_;  // the last one that was set: a restart needs it until disabling has finished
     KeyFileState key_file_state_;
     std::optional<Prepared> prepared_;

@@ -572,3 +572,10 @@ def test_the_key_file_stays_configured_until_the_end_of_disabling(saved, keys):
     assert call(server, "SAVE") == "OK"
     wait_for_key_file(server, "ok")
     assert call(server, "CONFIG", "REWRITE") == "OK"
+
+
+def test_a_key_file_that_is_removed_from_the_configuration_is_a_problem(saved, keys):
+    server = saved(keys(A), monitored())
+    with open(server.config_file, "a") as file:
+        file.write('encryption-key-file ""\n')
+    wait_for_key_file(server, "not-configured", "encryption_not_configured")
