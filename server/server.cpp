@@ -194,7 +194,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       shutdown(*this),
       loop(*this) {
     facts.started_us = clock.steady_us();
-    facts.snapshot_path_at_start = join_path(settings.process.directory, settings.snapshot.file);
+    facts.data_directory = settings.process.directory;
     clients.set_on_open([this](Session& session) { acl::greet(users, session); });
     clients.set_on_secured([this](Session& session, const std::vector<std::string>& names) {
         if (names.empty()) return;

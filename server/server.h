@@ -98,7 +98,7 @@ struct ProcessFacts {
     std::string executable;
     std::vector<std::string> arguments;  // as the process was called, for DEBUG RESTART
     std::string start_directory;         // the working directory before `dir` changed it; empty: unknown
-    std::string snapshot_path_at_start;  // `dir` and `dbfilename`
+    std::string data_directory;          // `dir` at startup
     std::string run_id = secret_hex(40);
     std::int64_t started_us = 0;  // steady
     std::uint64_t memory_at_start = 0;

@@ -4,10 +4,12 @@
 #include <fmt/core.h>
 
 #include "conf/compared_values.h"
+#include "conf/settings/acl.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/namespaces.h"
 #include "conf/settings/network.h"
+#include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/snapshot.h"
@@ -31,25 +33,40 @@ namespace keel {
 
 namespace {
 
-// The files that are open stay where they are when `dir` or `dbfilename` changes.
-Status check_file_places(const Server& server) {
+Error missing_after_restart(Bytes path) {
+    return Error{
+        fmt::format("a restart would not find {}, because the file has not moved with `dir` or `dbfilename`. Set "
+                    "them back, or stop the server, move its files and edit the configuration file",
+                    path)};
+}
+
+// Open files stay where they are when `dir` or `dbfilename` changes.
+Status check_open_files(const Server& server) {
     const SettingsView& settings = server.settings;
     const std::string& directory = settings.process.directory;
-    if (join_path(directory, settings.snapshot.file) == server.facts.snapshot_path_at_start) return {};
-    std::vector<std::string> needed;
-    if (server.append_log.has_all())
-        needed.push_back(
-            aof::Folder{data_files(), directory, settings.aof.directory, settings.aof.file}.manifest_path());
-    if (server.replicator.node().voters().has_list())
-        needed.push_back(join_path(directory, settings.snapshot.file + ".voter"));
-    if (server.cluster) needed.push_back(settings.cluster.config_file);
-    for (const std::string& path : needed) {
-        if (server.config.machine().exists(path)) continue;
-        return Error{
-            fmt::format("a restart would not find {}, because the open file has not moved with `dir` or `dbfilename`. "
-                        "Set them back, "
-                        "or stop the server, move its files and edit the configuration file",
-                        path)};
+    if (const aof::Folder* const open = server.append_log.figures().open_folder;
+        open != nullptr && settings.aof.enabled) {
+        const aof::Folder configured{data_files(), directory, settings.aof.directory, settings.aof.file};
+        if (open->path() != configured.path()) return missing_after_restart(configured.manifest_path());
+    }
+    const std::string voter_file = join_path(directory, settings.snapshot.file + ".voter");
+    const bool has_moved = server.replicator.node().voters().active() && server.replicator.voter_file() != voter_file;
+    return has_moved ? missing_after_restart(voter_file) : Status{};
+}
+
+Status check_relative_paths(const Server& server) {
+    const SettingsView& settings = server.settings;
+    if (settings.process.directory == server.facts.data_directory) return {};
+    const Tls& tls = settings.tls;
+    std::vector<std::string> paths{settings.acl.file, settings.latency.tracing.otlp_ca_cert_file};
+    if (server.cluster) paths.push_back(settings.cluster.config_file);
+    if (tls.port != 0 || tls.replication || tls.cluster || tls.metrics) {
+        paths.insert(paths.end(), {tls.cert_file, tls.key_file, tls.client_cert_file, tls.client_key_file,
+                                   tls.ca_cert_file, tls.ca_cert_dir, tls.dh_params_file});
+    }
+    for (const std::string& path : paths) {
+        if (!path.empty() && !path.starts_with('/') && !server.config.machine().exists(path))
+            return missing_after_restart(path);
     }
     return {};
 }
@@ -95,7 +112,8 @@ Status check_restart(const Server& server) {
     if (!check_addresses(server.settings))
         return Error{"a restart would fail without an address to listen on. Set `port` and `bind` first"};
     KEEL_TRY(server.file_encryption->check_restart());
-    return check_file_places(server);
+    KEEL_TRY(check_open_files(server));
+    return check_relative_paths(server);
 }
 
 std::vector<std::string> setting_warnings(const Server& server) {

@@ -6,7 +6,7 @@
 //   1. A start, --check-config and CONFIG SET accept the same combinations. validate() sees only the settings, so its result
 //      cannot depend on the role or the data.
 //   2. A combination that only some roles cannot use is valid. It causes a warning, and the affected requests are refused.
-//   3. CONFIG REWRITE writes no file from which the server would not start, or would start without its data.
+//   3. CONFIG REWRITE is refused if the changed settings would leave a restart without something that the server has now.
 #pragma once
 
 #include <string>

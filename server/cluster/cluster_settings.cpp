@@ -30,7 +30,11 @@ Status check_cluster_settings(const SettingsView& settings) {
             "consistency-election-timeout and consistency-group-name do not apply in cluster mode, where "
             "cluster-node-timeout starts a failover and clients follow MOVED"};
     }
-    if (const int port = cluster_bus_port(settings); port > UINT16_MAX) {
+    const int port = cluster_bus_port(settings);
+    if (port == settings.network.metrics_port)
+        return Error{
+            fmt::format("The cluster bus port would be {}, which is `metrics-port`. Change one of them", port)};
+    if (port > UINT16_MAX) {
         return Error{
             fmt::format("The cluster bus port would be {} (the client port + {}), which is above 65535. Choose a lower "
                         "`port`, or set `cluster-port`",

@@ -412,6 +412,8 @@ Status Replicator::look_at_voters() {
     return {};
 }
 
+const std::string& Replicator::voter_file() const { return parts_->voters.file_path(); }
+
 Status Replicator::leave_group() {
     apply_queued();
     if (node().voters().active()) {

@@ -158,6 +158,8 @@ class Replicator final : public ReplicationHooks {
     // `consistency-voters` has changed.
     [[nodiscard]] Status look_at_voters();
 
+    // Its absolute path, while this server votes.
+    [[nodiscard]] const std::string& voter_file() const;
     // What a majority of the voters has acknowledged.
     [[nodiscard]] repl::Watermark committed() const;
     // The highest level that a request would be admitted with now.

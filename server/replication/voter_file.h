@@ -32,6 +32,7 @@ class VoterFile {
     // Waits for any save() in progress.
     void drain() { file_.drain(); }
     void remove();
+    [[nodiscard]] const std::string& path() const { return path_; }
 
   private:
     FileSystem& files_;

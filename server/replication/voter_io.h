@@ -35,6 +35,7 @@ class VoterIo {
     // Once per event-loop iteration.
     void work();
     void cron();
+    [[nodiscard]] const std::string& file_path() const { return file_.path(); }
     [[nodiscard]] OlderVoters& older() { return older_; }
 
   private:

@@ -315,7 +315,7 @@ AppendLog::Figures AppendLog::figures() const {
     out.sync_pending = log.sync_pending();
     out.waits_for_disk = parts_->waits_for_disk();
     out.delayed_syncs = log.delayed_syncs();
-    if (on_) out.open_folder = &log.folder();
+    if (is_enabled()) out.open_folder = &log.folder();
     return out;
 }
 

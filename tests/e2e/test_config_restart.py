@@ -191,6 +191,22 @@ def test_config_rewrite_refuses_to_leave_open_files_behind(start, tmp_path, conf
         assert c("CONFIG", "SET", name, before) == c("CONFIG", "REWRITE") == "OK"
 
 
+def test_config_rewrite_follows_an_aof_that_began_in_another_directory(start, tmp_path):
+    server = start({"enable-protected-configs": "yes", "rdb-key-save-delay": 50_000})
+    with server.client() as c:
+        assert c("DEBUG", "POPULATE", 100) == c("CONFIG", "SET", "dir", str(tmp_path), "appendonly", "yes") == c("CONFIG", "REWRITE") == "OK"
+        assert c("CONFIG", "SET", "dir", server.dir) == "OK"
+        assert "appendonly.aof.manifest" in c("CONFIG", "REWRITE")
+        assert c("CONFIG", "SET", "appendonly", "no") == c("CONFIG", "REWRITE") == "OK"
+
+
+def test_config_rewrite_needs_the_files_with_relative_paths(start, tmp_path):
+    (tmp_path / "users.acl").write_text("")
+    server = start({"enable-protected-configs": "yes", "dir": tmp_path, "aclfile": "users.acl"})
+    assert call(server, "CONFIG", "SET", "dir", server.dir) == "OK"
+    assert "would not find users.acl" in call(server, "CONFIG", "REWRITE")
+
+
 # ---- One application
 
 def test_hiding_user_data_takes_effect_at_once(start):
