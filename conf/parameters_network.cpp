@@ -54,7 +54,7 @@ void add_listening(Rows& rows) {
                          "Permissions of the Unix socket. 0 leaves them to the umask."));
     rows.push_back(integer("tcp-keepalive", net<&Network::tcp_keepalive_s>, {0, kMaxInt}, {kPublic, kLocal, kLive},
                            "Idle seconds before TCP keepalive probes start, on client connections and on links between "
-                           "servers. 0 disables keepalive."));
+                           "servers. 0 disables keepalive. A change applies to new connections."));
     rows.push_back(
         integer("metrics-port", net<&Network::metrics_port>, kPort, {kPublic, kLocal, Hook::metrics_port},
                 "HTTP port for Prometheus metrics, health probes and the dashboard, on the addresses of bind. "

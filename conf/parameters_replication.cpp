@@ -102,7 +102,8 @@ void add_primary(Rows& rows) {
                           "Transfer the snapshot of a full resynchronization over a second connection, with the "
                           "protocol of Redis 8. Not needed between keel servers."));
     rows.push_back(yes_no("repl-disable-tcp-nodelay", repl<&Replication::disable_tcp_nodelay>, {kPublic, kLocal, kLive},
-                          "Turn off TCP_NODELAY on links to replicas: fewer packets, more replication lag."));
+                          "Turn off TCP_NODELAY on links to replicas: fewer packets, more replication lag. A change "
+                          "applies to new links."));
     rows.push_back(integer("repl-timeout", repl<&Replication::timeout_s>, {1, kMaxInt}, {kPublic, kLocal, kLive},
                            "Seconds without traffic after which either side closes a replication link."));
     rows.push_back(integer("repl-ping-replica-period", repl<&Replication::ping_period_s>, {1, kMaxInt},

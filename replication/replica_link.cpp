@@ -326,7 +326,8 @@ void ReplicaLink::introduce() {
         append_request(out, words);
         expected_.push_back(Reply::configure);
     };
-    configure({"REPLCONF", "listening-port", integer_text(own_port()), "capa", verify::kCapability});
+    announced_ = {settings.announce_ip, own_port()};
+    configure({"REPLCONF", "listening-port", integer_text(announced_.port), "capa", verify::kCapability});
     if (!settings.announce_ip.empty()) configure({"REPLCONF", "ip-address", settings.announce_ip});
     // At most ten arguments each: a primary closes the connection of an unauthenticated client that sends more.
     configure({"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "keel1", "capa", "node:" + identity_.node});
@@ -732,6 +733,18 @@ void ReplicaLink::note_durable() {
     acknowledge();
 }
 
+namespace {
+
+// `tls-replication` also changes `own_port`, but the primary may not accept TLS yet, and the old port still works.
+bool is_outdated(const Address& announced, const SettingsView& settings, std::int32_t own_port) {
+    if (announced.host != settings.replication.announce_ip) return true;
+    if (own_port == announced.port || own_port == 0) return false;
+    return settings.replication.announce_port != 0 ||
+           (announced.port != settings.network.port && announced.port != settings.tls.port);
+}
+
+}  // namespace
+
 void ReplicaLink::tick(std::int64_t extra_s) {
     const std::int64_t now_us = clock_.steady_us();
     // Nobody was heard while this process stood still.
@@ -763,6 +776,8 @@ void ReplicaLink::tick(std::int64_t extra_s) {
         return fail(fmt::format("no data received for {} s (`repl-timeout`)", timeout_us / kSecond));
     if (has_second && now_us - second_.heard_us > timeout_us)
         return fail("no data received on the snapshot connection (`repl-timeout`)");
+    if (state_ == State::streaming && connected_ && !has_stored() && is_outdated(announced_, settings_, own_port()))
+        return fail("this server's address has changed, and only a handshake announces it");
     // A primary with voters has to know soon when it is alone.
     const std::int64_t period_us = owner_.ack_epoch() ? kSecond / 5 : kSecond;
     if (now_us - acked_us_ < period_us || !connected_) return;

@@ -242,3 +242,16 @@ def test_a_new_client_port_does_not_change_the_announced_bus_port(start):
         assert c("CONFIG", "SET", "port", port) == "OK"
         assert b":%d@%d" % (port, server.port + 10_000) in c("CLUSTER", "NODES")
     server.port = port
+
+
+@pytest.mark.parametrize("name", ["port", "replica-announce-port", "replica-announce-ip"])
+def test_a_replica_announces_its_new_address(start, name):
+    first = start(QUICK)
+    second = start({**QUICK, "replicaof": "127.0.0.1 %d" % first.port})
+    linked(second)
+    value = "127.0.0.2" if name.endswith("ip") else free_port()
+    assert call(second, "CONFIG", "SET", name, value) == "OK"
+    if name == "port":
+        second.port = value
+    wait_for(lambda: "%s=%s," % (name.split("-")[-1], value) in first.info("replication").get("slave0", ""))
+    assert first.info("stats")["sync_full"] == "1"
