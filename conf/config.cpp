@@ -125,6 +125,8 @@ Status Config::apply(std::span<const Change> changes, Settings&& old) {
         const Status done = run_hook(hook);
         if (done) continue;
         *settings_ = std::move(old);
+        // First, because the other hooks read files with relative paths.
+        if (ran.front() == Hook::directory) static_cast<void>(run_hook(Hook::directory));
         for (auto undone = ran.rbegin(); undone != ran.rend(); ++undone) static_cast<void>(run_hook(*undone));
         return refusal(cause->name, done.error());
     }

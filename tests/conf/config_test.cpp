@@ -116,7 +116,7 @@ struct HandledConfig : ConfigFixture, Config::Handler {
     }
     Status run_hook(Hook hook) override {
         const SettingsView& settings = config.settings();
-        if (hook == Hook::oom_score) calls.push_back("oom " + value("oom-score-adj"));
+        if (hook == Hook::oom_score) calls.push_back("oom " + value("oom-score-adj") + " in " + machine.here);
         if (hook == Hook::tls) calls.push_back("tls " + settings.tls.cert_file);
         if (hook == Hook::ports) calls.push_back("ports " + value("port") + " " + value("tls-port"));
         return hook == Hook::ports && settings.network.port == 1 ? Status{Error{"taken"}} : Status{};
@@ -153,7 +153,7 @@ TEST_CASE_METHOD(HandledConfig, "config: invalid settings reach no hook, and the
 TEST_CASE_METHOD(HandledConfig, "config: a hook that refuses undoes everything, in the hooks before it too") {
     CHECK(set({{"oom-score-adj", "absolute"}, {"dir", "data"}, {"port", "1"}, {"hz", "3"}},
               {.may_set_guarded = true}) == "ERR CONFIG SET failed (possibly related to argument 'port') - taken");
-    CHECK(calls == Words{"oom absolute", "ports 1 0", "ports 6379 0", "oom no"});
+    CHECK(calls == Words{"oom absolute in /srv/data", "ports 1 0", "ports 6379 0", "oom no in /srv"});
     CHECK(machine.here == "/srv");
     CHECK(value("dir") == "/srv");
     CHECK(value("hz") == "10");
