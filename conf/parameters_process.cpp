@@ -105,7 +105,7 @@ void add_process(Rows& rows) {
                           "Availability zone that the server reports to clients and to other cluster nodes."));
     rows.push_back(yes_no("activerehashing", process<&Process::active_rehashing>, {kPublic, kLocal, kIgnored},
                           "Hash tables are resized one segment at a time, during writes."));
-    rows.push_back(string("hash-seed", process<&Process::hash_seed>, {kPublic, kLocal, kAtStartup},
+    rows.push_back(string("hash-seed", process<&Process::hash_seed>, {kSecret, kLocal, kAtStartup},
                           "Seed of the hash function, for repeatable tests. If unset, the seed is random. A client "
                           "that knows the seed can choose colliding keys."));
     rows.push_back(yes_no("debug-key-digests", process<&Process::keeps_key_digests>,

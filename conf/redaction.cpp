@@ -80,10 +80,6 @@ std::optional<SecretStart> find_secret_tail(LineArguments arguments) {
     return std::nullopt;
 }
 
-bool is_url_with_secret(Bytes argument) {
-    return argument.find("://") != Bytes::npos && argument.find_first_of("@?") != Bytes::npos;
-}
-
 bool looks_like_acl_rule(Bytes argument) {
     constexpr Bytes kPrefixes[] = {"+", "-", "~", "%", "&", "(", "all", "reset", "db="};
     return argument == "on" || argument == "off" ||
@@ -124,6 +120,10 @@ bool suggests_secret(Bytes name) {
     constexpr Bytes kParts[] = {"pas", "pwd", "auth", "secret", "token", "header", "sentinel-"};
     const std::string lower_name = lower(name);
     return std::ranges::any_of(kParts, [&](Bytes part) { return lower_name.find(part) != std::string::npos; });
+}
+
+bool is_url_with_secret(Bytes argument) {
+    return argument.find("://") != Bytes::npos && argument.find_first_of("@?") != Bytes::npos;
 }
 
 RedactedLine::RedactedLine(Bytes line) : text_(line) {

@@ -23,6 +23,9 @@ inline constexpr Bytes kRedactedText = "(redacted)";
 // For a name that keel does not know: whether it looks like that of a secret.
 [[nodiscard]] bool suggests_secret(Bytes name);
 
+// It has a user or a query, which may hold a token.
+[[nodiscard]] bool is_url_with_secret(Bytes argument);
+
 class RedactedLine {
   public:
     explicit RedactedLine(Bytes line);

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/parameters.h"
+#include "conf/redaction.h"
 
 namespace keel {
 
@@ -18,7 +19,8 @@ void hide_from(std::vector<Bytes>& words, std::size_t first) {
 void hide_settings(std::vector<Bytes>& words) {
     for (std::size_t i = 2; i + 1 < words.size(); i += 2) {
         const Parameter* parameter = find_parameter(words[i]);
-        if (parameter != nullptr && parameter->is_secret()) words[i + 1] = kRedacted;
+        if ((parameter != nullptr && parameter->is_secret()) || is_url_with_secret(words[i + 1]))
+            words[i + 1] = kRedacted;
     }
 }
 

@@ -255,3 +255,9 @@ def test_a_replica_announces_its_new_address(start, name):
         second.port = value
     wait_for(lambda: "%s=%s," % (name.split("-")[-1], value) in first.info("replication").get("slave0", ""))
     assert first.info("stats")["sync_full"] == "1"
+
+
+def test_a_token_in_a_url_stays_out_of_the_slow_log(start):
+    with start({"enable-protected-configs": "yes", "slowlog-log-slower-than": 0}).client() as c:
+        assert c("CONFIG", "SET", "otlp-endpoint", "http://127.0.0.1:1/?token=hidden", "hz", 11) == "OK"
+        assert c("SLOWLOG", "GET", 1)[0][3] == [b"CONFIG", b"SET", b"otlp-endpoint", b"(redacted)", b"hz", b"11"]
