@@ -81,6 +81,7 @@ void apply_namespace_settings(Server& server) {
     server.keyspace.configure_namespaces(server.settings);
     server.namespace_levels.update();
     apply_feed_settings(server);
+    server.clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
     if (server.keyspace.namespaces() == nullptr) return;
     const auto make_cooling = [&server](const Namespace& space) -> std::unique_ptr<LimitCooling> {
         return std::make_unique<tier::NamespaceCooling>(server.tier, space, server.settings.tier, server.clock);

@@ -268,11 +268,9 @@ void Server::apply_settings() {
     replicator.look_at_settings();
     if (cluster) cluster->look_at_settings();
     apply_feature_settings(*this);
-    clients.each([](Session& session) {  // their levels are found again at the next request
-        if (session.is_obeyed) return;
-        session.is_eventual = false;
-        session.consistency.min_level = ConsistencyLevel::eventual;
-    });
+    if (!settings.replication.user_levels.empty()) {  // the next request finds the user's level again
+        clients.each([](Session& session) { session.is_eventual = session.is_eventual && session.is_obeyed; });
+    }
     clients.evict_clients();
 }
 
