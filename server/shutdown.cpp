@@ -181,8 +181,7 @@ Status Shutdown::request(const ShutdownRequest& request) {
         return kShutdownFailed;
     }
     if (waits_for_replicas(request)) return {};
-    if (server_.loading.active() ||
-        !server_.replicator.has_data()) {  // what is on the disk is more than what is in memory
+    if (server_.loading.active() || !server_.role.has_data) {  // what is on the disk is more than what is in memory
         log_warning("The dataset is not loaded: exiting without saving.");
         stop();
         return {};

@@ -238,7 +238,7 @@ cluster::DataState ClusterNode::data() const {
                                                             : voters.has_list() && list.formed;
     return {.offset = replicator.node().history().offset(),
             .is_empty = deps_.keyspace.keys() == 0,
-            .is_complete = replicator.has_data(),
+            .is_complete = deps_.role.has_data,
             .is_loading = link.state() == repl::ReplicaLink::State::loading,
             .has_synced = has_synced,
             .is_link_up = link.up(),

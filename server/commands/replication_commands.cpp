@@ -68,7 +68,7 @@ Status ReplicationCommands::replicaof(Context& cx) {
     if (server_.failover.active()) return kFailingOver;
     Replication& settings = server_.config.edit(server_.settings.replication);
     if (equal_nocase(host, "no") && equal_nocase(port, "one")) {
-        if (!server_.replicator.has_data() && !server_.loading.active()) return kNoData;
+        if (!server_.role.has_data && !server_.loading.active()) return kNoData;
         if (server_.replicator.follows()) {
             const repl::Node& node = server_.replicator.node();
             if (node.voters().active() && node.link().keeps_data()) return kVotersLackData;
@@ -115,7 +115,7 @@ void ReplicationCommands::lead() {
 Status ReplicationCommands::take_over(Context& cx, const repl::Position& position) {
     repl::Node& node = server_.replicator.node();
     KEEL_TRY(repl::check_takeover(node, node.replicas().find(session_of(cx).id), position));
-    if (!server_.replicator.has_data()) return kNoData;
+    if (!server_.role.has_data) return kNoData;
     KEEL_TRY(server_.settings_exchange.check_promotion());
     lead();
     log_notice("MASTER MODE enabled (failover request from '{}')", session_of(cx).peer_address);

@@ -94,7 +94,6 @@ class Replicator final : public ReplicationHooks {
     [[nodiscard]] bool follows() const { return role_.is_replica; }
     // It was primary when it ended, and asks the other voters whether it still is.
     [[nodiscard]] bool asks_again() const { return asks_again_; }
-    [[nodiscard]] bool has_data() const { return role_.has_data; }
     // Clients may not write here. False for a primary, too, as long as enough replicas are there.
     [[nodiscard]] const ErrorText* refusal_of_writes() const;
     // Somebody published it on the channel of Sentinels.
