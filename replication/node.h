@@ -51,6 +51,8 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
         [[nodiscard]] virtual std::optional<std::uint64_t> on_disk() const { return std::nullopt; }
         // Whether there is a key.
         [[nodiscard]] virtual bool has_data() const { return false; }
+        // The same without bookkeeping, such as the state of a site.
+        [[nodiscard]] virtual bool has_user_data() const { return has_data(); }
         // Whether the primary is known to be at its address.
         [[nodiscard]] virtual bool may_connect() const { return true; }
         // Where the link to the primary leads; empty: there is none.

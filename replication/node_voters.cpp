@@ -176,7 +176,7 @@ LinkStatus Node::link_status() const {
 void Node::lead_epoch(std::uint64_t epoch) {
     fetches_ = false;
     link_.stop();
-    if (!host_.has_data()) began_empty_ = true;  // a replica with data may want to keep it
+    if (!host_.has_user_data()) began_empty_ = true;  // a replica with data may want to keep it
     become_primary(epoch);
 }
 

@@ -93,6 +93,13 @@ DatasetPart* DatasetParts::find(absl::FunctionRef<bool(const PartField&)> matche
 
 bool DatasetParts::are_empty() const { return std::ranges::all_of(parts_, &DatasetPart::is_empty); }
 
+bool DatasetParts::have_user_data() const {
+    bool has_item = false;
+    for (const DatasetPart* const part : parts_)
+        part->digest([&has_item](const PartField& /*field*/, Bytes /*name*/, Bytes /*content*/) { has_item = true; });
+    return has_item;
+}
+
 bool DatasetParts::describe_keys() const {
     return std::ranges::any_of(parts_,
                                [](const DatasetPart* part) { return part->describes_keys() && !part->is_empty(); });

@@ -179,6 +179,8 @@ class DatasetParts {
     // The part that has such a field, or null.
     [[nodiscard]] DatasetPart* find(absl::FunctionRef<bool(const PartField&)> matches) const;
     [[nodiscard]] bool are_empty() const;
+    // Whether a digest has an item. Bookkeeping, such as the state of a site or a tombstone, has none.
+    [[nodiscard]] bool have_user_data() const;
     // Whether FLUSHALL would clear more than keys.
     [[nodiscard]] bool describe_keys() const;
     // Of all stepped fields. The moment is now. Has ended already if there is nothing to save.

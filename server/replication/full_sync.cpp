@@ -52,6 +52,8 @@ void FullSync::stop() {
 
 bool FullSync::has_data() const { return deps_.keyspace.keys() != 0 || !deps_.keyspace.parts.are_empty(); }
 
+bool FullSync::has_user_data() const { return deps_.keyspace.keys() != 0 || deps_.keyspace.parts.have_user_data(); }
+
 void FullSync::keep_old_data() {
     if (has_data()) abandon();
 }

@@ -55,6 +55,8 @@ class FullSync {
 
     // Whether memory holds any key, function library or search index.
     [[nodiscard]] bool has_data() const;
+    // The same without bookkeeping. A primary that starts without any tells its replicas, which then keep theirs.
+    [[nodiscard]] bool has_user_data() const;
 
   private:
     [[nodiscard]] bool awaits_aof();

@@ -132,7 +132,7 @@ Status Replicator::begin() {
         role_.feeds_replicas = false;  // until it is elected
         parts.deps.stream.look_for_readers();
         parts.node.resume_as_primary();
-    } else if (!parts.full_sync.has_data()) {
+    } else if (!parts.full_sync.has_user_data()) {
         parts.node.note_empty_start();
     } else if (parts.node.voters().active()) {
         log_warning(

@@ -70,6 +70,7 @@ struct Replicator::Parts final : repl::Node::Host {
     void stop_storing() override { full_sync.receiver().discard(); }
     void load(const repl::Position&) override { full_sync.finish(); }
     [[nodiscard]] bool has_data() const override { return full_sync.has_data(); }
+    [[nodiscard]] bool has_user_data() const override { return full_sync.has_user_data(); }
     [[nodiscard]] bool may_connect() const override;
     [[nodiscard]] std::string cluster_node_id() const override {
         return get_cluster_node_id ? get_cluster_node_id() : "";

@@ -7,6 +7,7 @@ import collections
 import os
 import pathlib
 import shutil
+import signal
 
 import aof
 import backups
@@ -132,3 +133,18 @@ def test_a_replica_without_keys_keeps_its_site_state_if_the_primary_restarts_emp
         aof.again(server)
     wait_for(lambda: "restarted without data" in replication(replica).get("master_link_error", ""), 20)
     assert list(saved_parts(replica)) == ["keel-site"]
+
+
+def test_a_primary_that_restarts_with_only_its_site_state_counts_as_empty(start):
+    server = start({**CONFIG, "site-name": "eu", "appendonly": "yes"})
+    run(server, "SITE CREATE s:", "SAVE")
+    replica = replica_of(start, server, CONFIG)
+    wait_online(server, replica)
+    run(server, "SET s:key 1")
+    together(server, replica)
+    with stopped(replica):
+        server.kill(signal.SIGKILL), server.wait_exit()
+        shutil.rmtree(server.file(aof.FOLDER))
+        aof.again(server)
+    wait_for(lambda: "restarted without data" in replication(replica).get("master_link_error", ""), 20)
+    assert (call(server, "DBSIZE"), call(replica, "DBSIZE")) == (0, 1)
