@@ -79,6 +79,7 @@ void DatasetParts::add(DatasetPart& part) {
     for (const PartField& added : part.fields()) {
         KEEL_CHECK(!added.name.empty() && added.name.find(' ') == Bytes::npos);
         KEEL_CHECK(added.to_command != nullptr || is_module(added.kind) || added.name.starts_with("keel-"));
+        KEEL_CHECK(added.kind != FieldKind::stepped || added.to_command == nullptr);  // its values are always PINGs
         KEEL_CHECK(find([&added](const PartField& field) { return field.name == added.name; }) == nullptr);
     }
     part.registry_ = this;

@@ -142,7 +142,8 @@ class DatasetPart {
     // Around a snapshot. end_load() follows only a successful load, and no trial.
     virtual void begin_load(LoadMode /*mode*/) {}
     virtual void end_load() {}
-    // In a trial: fails if load() would. A replica then keeps its old data.
+    // In a trial. After an error here, a replica keeps its old data; after one of load() alone, it has none until the next
+    // synchronization. Override it if a value can be checked without building the state.
     virtual Status check(Bytes /*field*/, Bytes /*value*/) { return {}; }
     // Sees the PINGs and other control commands of an AOF or a replication stream. Loads PING "field value".
     virtual Status replay(std::span<const Bytes> arguments);
