@@ -141,7 +141,8 @@ def test_a_cluster_replica_restarts_with_a_level_that_it_cannot_provide(start):
     assert call(server.restart(), "NAMESPACE", "LIST") == [b"orders order: consistency strong"]
 
 
-@pytest.mark.parametrize("config, lacking, refusal", [({}, "consistency-voters", "ERR"), ({"consistency-voters": 1}, "appendonly yes", "NOREPLICAS")])
+@pytest.mark.parametrize("config, lacking, refusal", [({}, "consistency-voters", "ERR"),
+                                                      ({"consistency-voters": 1}, "appendonly yes", "NOREPLICAS")])
 def test_a_primary_starts_with_a_level_that_it_cannot_provide(start, config, lacking, refusal):
     server = start({**config, "namespace": ORDERS["namespace"]})
     assert "which needs `%s`" % lacking in server.log()
@@ -178,8 +179,9 @@ def test_config_rewrite_refuses_a_server_without_an_address(start):
         assert c("CONFIG", "SET", "port", server.port) == c("CONFIG", "REWRITE") == "OK"
 
 
-@pytest.mark.parametrize("config, name, missing", [(AOF, "dir", "appendonly.aof.manifest"), ({"cluster-enabled": "yes"}, "dir", "nodes.conf"),
-                                                   ({"consistency-voters": 1}, "dbfilename", "other.rdb.voter"), ({}, "dir", None)])
+@pytest.mark.parametrize("config, name, missing", [
+    (AOF, "dir", "appendonly.aof.manifest"), ({"cluster-enabled": "yes"}, "dir", "nodes.conf"),
+    ({"consistency-voters": 1}, "dbfilename", "other.rdb.voter"), ({}, "dir", None)])
 def test_config_rewrite_refuses_to_leave_open_files_behind(start, tmp_path, config, name, missing):
     with start({**config, "enable-protected-configs": "yes"}).client() as c:
         if "consistency-voters" in config:
@@ -194,7 +196,8 @@ def test_config_rewrite_refuses_to_leave_open_files_behind(start, tmp_path, conf
 def test_config_rewrite_follows_an_aof_that_began_in_another_directory(start, tmp_path):
     server = start({"enable-protected-configs": "yes", "rdb-key-save-delay": 50_000})
     with server.client() as c:
-        assert c("DEBUG", "POPULATE", 100) == c("CONFIG", "SET", "dir", str(tmp_path), "appendonly", "yes") == c("CONFIG", "REWRITE") == "OK"
+        assert c("DEBUG", "POPULATE", 100) == "OK"
+        assert c("CONFIG", "SET", "dir", str(tmp_path), "appendonly", "yes") == c("CONFIG", "REWRITE") == "OK"
         assert c("CONFIG", "SET", "dir", server.dir) == "OK"
         assert "appendonly.aof.manifest" in c("CONFIG", "REWRITE")
         assert c("CONFIG", "SET", "appendonly", "no") == c("CONFIG", "REWRITE") == "OK"
