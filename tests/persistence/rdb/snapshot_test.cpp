@@ -20,7 +20,8 @@ namespace {
 
 class Libraries final : public DatasetPart {
   public:
-    explicit Libraries(Keyspace& keyspace) : DatasetPart({{kFunctionField, FieldKind::function}}) {
+    explicit Libraries(Keyspace& keyspace)
+        : DatasetPart({{kFunctionField, FieldKind::function, [](Bytes, PartField::CommandSink) {}}}) {
         keyspace.parts.add(*this);
     }
     [[nodiscard]] SavedValues save(Bytes /*field*/) const override { return SavedValues{codes}; }
