@@ -61,11 +61,12 @@ void add_replica(Rows& rows) {
                        .also("slave-priority"));
     rows.push_back(yes_no("replica-announced", repl<&Replication::announced>, {kPublic, kLocal, kLive},
                           "Include this replica in the replies of SENTINEL REPLICAS."));
-    rows.push_back(
-        string("replica-announce-ip", repl<&Replication::announce_ip>, {kPublic, kLocal, kLive, ParameterFlag::lenient},
-               "Address that this server announces to its primary, to voters and to Sentinels, for use behind NAT.")
-            .checked(checks::announced_address)
-            .also("slave-announce-ip"));
+    rows.push_back(string("replica-announce-ip", repl<&Replication::announce_ip>,
+                          {kPublic, kLocal, kLive, ParameterFlag::lenient},
+                          "Address that this server announces to its primary, to voters and to Sentinels, for use "
+                          "behind NAT. A voter announces a change at once, and another replica when it next connects.")
+                       .checked(checks::announced_address)
+                       .also("slave-announce-ip"));
     rows.push_back(integer("replica-announce-port", repl<&Replication::announce_port>, kPort, {kPublic, kLocal, kLive},
                            "Port that is announced with replica-announce-ip. 0 announces the listening port.")
                        .also("slave-announce-port"));

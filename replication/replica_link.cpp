@@ -327,6 +327,7 @@ void ReplicaLink::introduce() {
         expected_.push_back(Reply::configure);
     };
     announced_ = {settings.announce_ip, own_port()};
+    had_tls_ = settings_.tls.replication;
     configure({"REPLCONF", "listening-port", integer_text(announced_.port), "capa", verify::kCapability});
     if (!settings.announce_ip.empty()) configure({"REPLCONF", "ip-address", settings.announce_ip});
     // At most ten arguments each: a primary closes the connection of an unauthenticated client that sends more.
@@ -733,18 +734,6 @@ void ReplicaLink::note_durable() {
     acknowledge();
 }
 
-namespace {
-
-// `tls-replication` also changes `own_port`, but the primary may not accept TLS yet, and the old port still works.
-bool is_outdated(const Address& announced, const SettingsView& settings, std::int32_t own_port) {
-    if (announced.host != settings.replication.announce_ip) return true;
-    if (own_port == announced.port || own_port == 0) return false;
-    return settings.replication.announce_port != 0 ||
-           (announced.port != settings.network.port && announced.port != settings.tls.port);
-}
-
-}  // namespace
-
 void ReplicaLink::tick(std::int64_t extra_s) {
     const std::int64_t now_us = clock_.steady_us();
     // Nobody was heard while this process stood still.
@@ -776,8 +765,12 @@ void ReplicaLink::tick(std::int64_t extra_s) {
         return fail(fmt::format("no data received for {} s (`repl-timeout`)", timeout_us / kSecond));
     if (has_second && now_us - second_.heard_us > timeout_us)
         return fail("no data received on the snapshot connection (`repl-timeout`)");
-    if (state_ == State::streaming && connected_ && !has_stored() && is_outdated(announced_, settings_, own_port()))
-        return fail("this server's address has changed, and only a handshake announces it");
+    // Elections use the announced address, and only a handshake announces it. That reconnects without a delay, unless
+    // `tls-replication` has changed too: the primary may not accept TLS at its address yet.
+    const bool is_voting = state_ == State::streaming && connected_ && !has_stored() && owner_.ack_epoch();
+    if (is_voting && had_tls_ == settings_.tls.replication && own_port() != 0 &&
+        (announced_.port != own_port() || announced_.host != settings_.replication.announce_ip))
+        return on_lost("reconnecting to announce this voter's new address");
     // A primary with voters has to know soon when it is alone.
     const std::int64_t period_us = owner_.ack_epoch() ? kSecond / 5 : kSecond;
     if (now_us - acked_us_ < period_us || !connected_) return;

@@ -297,7 +297,8 @@ class ReplicaLink {
     std::int64_t backoff_until_us_ = 0;
     std::int64_t streams_since_us_ = 0;
     std::uint64_t failed_commands_ = 0;
-    Address announced_;  // in the last handshake
+    Address announced_;     // in the last handshake
+    bool had_tls_ = false;  // likewise
 
     // A full synchronisation.
     Position snapshot_position_;

@@ -248,16 +248,17 @@ def test_a_new_client_port_does_not_change_the_announced_bus_port(start):
 
 
 @pytest.mark.parametrize("name", ["port", "replica-announce-port", "replica-announce-ip"])
-def test_a_replica_announces_its_new_address(start, name):
-    first = start(QUICK)
-    second = start({**QUICK, "replicaof": "127.0.0.1 %d" % first.port})
-    linked(second)
+def test_a_voter_announces_its_new_address(start, name):
+    first, second, _ = voter_group(start)
     value = "127.0.0.2" if name.endswith("ip") else free_port()
     assert call(second, "CONFIG", "SET", name, value) == "OK"
     if name == "port":
         second.port = value
-    wait_for(lambda: "%s=%s," % (name.split("-")[-1], value) in first.info("replication").get("slave0", ""))
-    assert first.info("stats")["sync_full"] == "1"
+
+    def is_listed():
+        return any(str(value) in line for field, line in first.info("replication").items() if field.startswith("consistency_voter"))
+    wait_for(is_listed)
+    assert first.info("stats")["sync_full"] == "2" and "The link to the primary" not in second.log()
 
 
 def test_a_token_in_a_url_stays_out_of_the_slow_log(start):
