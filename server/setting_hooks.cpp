@@ -107,8 +107,8 @@ Status check_namespace_change(const Server& server) {
 
 // Switching the AOF or voting off must not stop keys that are being served. A primary without its majority serves none
 // with a level, and its recovery switches voting off.
-Status check_guarantees(const Server& server) {
-    const bool stops_aof = !server.settings.aof.enabled && server.append_log.on();
+Status check_guarantees(const Server& server, bool had_aof) {
+    const bool stops_aof = had_aof && !server.settings.aof.enabled;
     if (stops_aof && server.shares_keys) return Error{"a site needs its AOF. Run SITE LEAVE first"};
     const repl::VoterGroup& voters = server.replicator.node().voters();
     const bool has_majority =
@@ -116,7 +116,10 @@ Status check_guarantees(const Server& server) {
     const bool is_voter = server.settings.replication.consistency_voters > 0;
     if (is_voter ? !stops_aof : !has_majority) return {};
     for (const NamespaceSettings& space : server.settings.namespaces.all) {
-        KEEL_TRY(check_namespace_level(server.settings, space));
+        const Status provided = check_namespace_level(server.settings, space);
+        if (provided) continue;
+        return Error{
+            fmt::format("{}. Lower its consistency before you change this on any node", provided.error().text())};
     }
     return {};
 }
@@ -153,6 +156,7 @@ Status load_tls_files(Server& server) {
 SettingHooks::SettingHooks(Server& server)
     : server_(server),
       max_memory_bytes_(server.settings.memory.max_bytes),
+      has_aof_(server.settings.aof.enabled),
       has_insecure_scripts_(server.settings.scripting.insecure_api) {
     server.config.set_handler(this);
     apply_process_settings();
@@ -171,7 +175,7 @@ Status SettingHooks::run_hook(Hook hook) {
         case Hook::directory: break;  // Config has entered it
         case Hook::stores: return check_store_change(server);
         case Hook::namespaces: return check_namespace_change(server);
-        case Hook::guarantees: return check_guarantees(server);
+        case Hook::guarantees: return check_guarantees(server, has_aof_);
         case Hook::file_limit: return raise_client_limit(server.settings);
         case Hook::locale: return set_collation(server.settings.process);
         case Hook::oom_score: return apply_oom_score(server.settings.process, server.role.is_replica);
@@ -192,6 +196,7 @@ Status SettingHooks::run_hook(Hook hook) {
 
 void SettingHooks::apply(std::span<const Hook> hooks) {
     const SettingsView& settings = server_.settings;
+    has_aof_ = settings.aof.enabled;
     apply_process_settings();
     feed_watchdog(settings);
     server_.apply_settings();

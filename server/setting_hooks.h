@@ -41,6 +41,7 @@ class SettingHooks final : public Config::Handler {
     std::vector<std::string> warnings_;  // at the last change
     // As last applied.
     std::uint64_t max_memory_bytes_;
+    bool has_aof_;
     bool has_insecure_scripts_;
 };
 
