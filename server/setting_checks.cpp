@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include <filesystem>
+
 #include "conf/compared_values.h"
 #include "conf/settings/acl.h"
 #include "conf/settings/aof.h"
@@ -40,6 +42,13 @@ Error missing_after_restart(Bytes path) {
                     path)};
 }
 
+// It may have been reached through a symbolic link, or have moved with its directory.
+bool is_found_at(const std::string& open, const std::string& configured) {
+    std::error_code error;
+    if (open == configured || std::filesystem::equivalent(open, configured, error)) return true;
+    return !std::filesystem::exists(open, error) && std::filesystem::exists(configured, error);
+}
+
 // Open files stay where they are when `dir` or `dbfilename` changes.
 Status check_open_files(const Server& server) {
     const SettingsView& settings = server.settings;
@@ -47,10 +56,11 @@ Status check_open_files(const Server& server) {
     if (const aof::Folder* const open = server.append_log.figures().open_folder;
         open != nullptr && settings.aof.enabled) {
         const aof::Folder configured{data_files(), directory, settings.aof.directory, settings.aof.file};
-        if (open->path() != configured.path()) return missing_after_restart(configured.manifest_path());
+        if (!is_found_at(open->path(), configured.path())) return missing_after_restart(configured.manifest_path());
     }
     const std::string voter_file = join_path(directory, settings.snapshot.file + ".voter");
-    const bool has_moved = server.replicator.node().voters().active() && server.replicator.voter_file() != voter_file;
+    const bool has_moved =
+        server.replicator.node().voters().active() && !is_found_at(server.replicator.voter_file(), voter_file);
     return has_moved ? missing_after_restart(voter_file) : Status{};
 }
 
@@ -59,6 +69,9 @@ Status check_relative_paths(const Server& server) {
     if (settings.process.directory == server.facts.data_directory) return {};
     const Tls& tls = settings.tls;
     std::vector<std::string> paths{settings.acl.file, settings.latency.tracing.otlp_ca_cert_file};
+    // A start creates these, but not their directories.
+    for (const std::string& created : {settings.logging.file, settings.acl.audit_file, settings.network.unix_socket})
+        paths.push_back(std::filesystem::path{created}.parent_path());
     if (server.cluster) paths.push_back(settings.cluster.config_file);
     if (tls.port != 0 || tls.replication || tls.cluster || tls.metrics) {
         paths.insert(paths.end(), {tls.cert_file, tls.key_file, tls.client_cert_file, tls.client_key_file,

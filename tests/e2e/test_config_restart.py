@@ -203,11 +203,21 @@ def test_config_rewrite_follows_an_aof_that_began_in_another_directory(start, tm
         assert c("CONFIG", "SET", "appendonly", "no") == c("CONFIG", "REWRITE") == "OK"
 
 
-def test_config_rewrite_needs_the_files_with_relative_paths(start, tmp_path):
-    (tmp_path / "users.acl").write_text("")
-    server = start({"enable-protected-configs": "yes", "dir": tmp_path, "aclfile": "users.acl"})
+@pytest.mark.parametrize("name", ["aclfile", "audit-file", "unixsocket"])
+def test_config_rewrite_needs_the_files_with_relative_paths(start, tmp_path, name):
+    (tmp_path / "sub").mkdir()
+    (tmp_path / "sub/aclfile").write_text("")
+    server = start({"enable-protected-configs": "yes", "dir": tmp_path, name: "sub/" + name})
     assert call(server, "CONFIG", "SET", "dir", server.dir) == "OK"
-    assert "would not find users.acl" in call(server, "CONFIG", "REWRITE")
+    assert "would not find sub" in call(server, "CONFIG", "REWRITE")
+
+
+def test_config_rewrite_accepts_a_renamed_directory(start, tmp_path):
+    (tmp_path / "old").mkdir()
+    server = single_voter(start, {**AOF, "enable-protected-configs": "yes", "dir": tmp_path / "old"})
+    assert call(server, "CONSISTENCY", "STRONG", "SET", "k", 1) == "OK"
+    (tmp_path / "old").rename(tmp_path / "new")
+    assert call(server, "CONFIG", "SET", "dir", str(tmp_path / "new")) == call(server, "CONFIG", "REWRITE") == "OK"
 
 
 # ---- One application
