@@ -16,11 +16,17 @@ void hide_from(std::vector<Bytes>& words, std::size_t first) {
     for (std::size_t i = first; i < words.size(); ++i) words[i] = kRedacted;
 }
 
+// A secret with blanks and without quotes continues in the arguments that seem to be the next setting.
 void hide_settings(std::vector<Bytes>& words) {
-    for (std::size_t i = 2; i + 1 < words.size(); i += 2) {
-        const Parameter* parameter = find_parameter(words[i]);
-        if ((parameter != nullptr && parameter->is_secret()) || is_url_with_secret(words[i + 1]))
-            words[i + 1] = kRedacted;
+    bool follows_secret = false;
+    for (std::size_t i = 2; i < words.size(); i += 2) {
+        const Parameter* const parameter = find_parameter(words[i]);
+        if (parameter == nullptr && follows_secret) return hide_from(words, i);
+        if (i + 1 == words.size()) return;
+        const bool has_token =
+            equal_nocase(words[i], "otlp-endpoint") && words[i + 1].find_first_of("@?") != Bytes::npos;
+        follows_secret = has_token || (parameter != nullptr ? parameter->is_secret() : suggests_secret(words[i]));
+        if (follows_secret || is_url_with_secret(words[i + 1])) words[i + 1] = kRedacted;
     }
 }
 

@@ -271,7 +271,13 @@ def test_a_voter_announces_its_new_address(start, name):
     assert first.info("stats")["sync_full"] == "2" and "The link to the primary" not in second.log()
 
 
-def test_a_token_in_a_url_stays_out_of_the_slow_log(start):
+@pytest.mark.parametrize("arguments, logged", [
+    ("otlp-endpoint http://127.0.0.1:1/?token=hidden hz 11", b"otlp-endpoint (redacted) hz 11"),
+    ("otlp-endpoint 127.0.0.1:1?token=hidden", b"otlp-endpoint (redacted)"),
+    ("otlp-headers Authorization=Bearer hidden", b"otlp-headers (redacted) (redacted)"),
+    ("requirepas hidden", b"requirepas (redacted)"),
+])
+def test_secrets_stay_out_of_the_slow_log(start, arguments, logged):
     with start({"enable-protected-configs": "yes", "slowlog-log-slower-than": 0}).client() as c:
-        assert c("CONFIG", "SET", "otlp-endpoint", "http://127.0.0.1:1/?token=hidden", "hz", 11) == "OK"
-        assert c("SLOWLOG", "GET", 1)[0][3] == [b"CONFIG", b"SET", b"otlp-endpoint", b"(redacted)", b"hz", b"11"]
+        c("CONFIG", "SET", *arguments.split())
+        assert b" ".join(c("SLOWLOG", "GET", 1)[0][3]) == b"CONFIG SET " + logged
