@@ -354,6 +354,7 @@ def test_a_replica_serves_reads_while_it_computes_and_is_promoted_with_the_resul
         fill_sets(p)
         together(source, replica)
         assert p.pipeline([["SADD", "sa", "new"], ["SUNIONSTORE", "out", "sa", "sb"], ["DEL", "sb"]]) == [1, UNITED + 1, 1]
+        assert p("PING") == "PONG"  # DEL may have had an iteration of its own, which writes to the client before the replica
         wait_for(lambda: stat(r, "total_sliced_commands") == 1, 30)
         assert r.pipeline([["SCARD", "sa"], ["SCARD", "out"], ["REPLICAOF", "NO", "ONE"]]) == [SIZE + 1, 0, "OK"]
         assert r("DEBUG", "DIGEST") == p("DEBUG", "DIGEST")
