@@ -15,6 +15,7 @@ constexpr std::int64_t kRest = 9;  // times as long as a slice took
 // Closing a hole of 100 kB among pages that are nine tenths full means to move nearly 1 MB: some milliseconds.
 constexpr std::uint64_t kBytesPerUs = 10;
 constexpr std::int64_t kMostOwedUs = 20'000;
+constexpr std::int64_t kHurryUs = 1'000'000;
 
 // Of our own heaps.
 std::uint64_t heap_holes() {
@@ -61,6 +62,15 @@ void Compaction::look() {
     if (now > borne && now > left_holes_ + borne / 4) begin();
 }
 
+void Compaction::hurry() {
+    const std::int64_t now_us = clock_.steady_us();
+    const bool is_first = now_us >= hurry_until_us_;
+    hurry_until_us_ = now_us + kHurryUs;
+    give_back_pages();
+    if (!is_first || running()) return;
+    if (holes() > kOneMegabyte) begin();
+}
+
 void Compaction::begin() {
     measure();
     first_holes_ = holes();
@@ -73,34 +83,35 @@ void Compaction::begin() {
 void Compaction::give_back_pages() {
     constexpr std::int64_t kEveryUs = 20'000;
     const std::uint64_t limit = settings_.max_bytes;
-    if (limit == 0 || used_memory() < limit - limit / 8) return;
+    if (!is_hurried() && (limit == 0 || used_memory() < limit - limit / 8)) return;
     const std::int64_t now_us = clock_.steady_us();
     if (now_us < next_pages_us_) return;
     next_pages_us_ = now_us + kEveryUs;
     measure();
-    if (giving_back_ || kept_pages_ <= kOneMegabyte + limit / 64) return;
+    if (giving_back_ || kept_pages_ <= (is_hurried() ? kOneMegabyte / 4 : kOneMegabyte + limit / 64)) return;
     giving_back_ = true;
     background_.submit([] { static_cast<void>(purge_allocator()); }, [this] { giving_back_ = false; });
 }
 
 void Compaction::work(bool evicting) {
+    if (is_hurried() && clock_.steady_us() >= hurry_until_us_) hurry_until_us_ = 0;
     give_back_pages();
     // While much is to be evicted, what would be moved now goes next.
     const std::uint64_t limit = settings_.max_bytes;
-    if (evicting && used_memory() > limit + limit / 16) return;
+    if (evicting && !is_hurried() && used_memory() > limit + limit / 16) return;
     if (!running()) {
-        if (!tight()) return;
+        if (!is_urgent()) return;
         const std::uint64_t now = holes();
         left_holes_ = std::min(left_holes_, now);
         if (now <= left_holes_ + kOneMegabyte) return;
         begin();
     }
     const std::int64_t started_us = clock_.steady_us();
-    if (started_us < next_us_ && !tight()) return;
+    if (started_us < next_us_ && !is_urgent()) return;
     const bool more = compactor_.step(kSliceUs);
     const std::int64_t ended_us = clock_.steady_us();
     owed_us_ = std::max<std::int64_t>(owed_us_ - (ended_us - started_us), 0);
-    next_us_ = more && tight() ? 0 : ended_us + kRest * std::max<std::int64_t>(ended_us - started_us, kSliceUs);
+    next_us_ = more && is_urgent() ? 0 : ended_us + kRest * std::max<std::int64_t>(ended_us - started_us, kSliceUs);
     if (running()) return;
     measure();
     // What was deleted during the pass is for the next one.

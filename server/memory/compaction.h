@@ -44,6 +44,9 @@ class Compaction {
     void start() {
         if (!running()) begin();
     }
+    // Resident memory is near the process's limit. For the next second, passes make no pauses and freed pages are purged,
+    // whatever `maxmemory` is. Further calls extend that time, and are cheap.
+    void hurry();
     [[nodiscard]] bool running() const { return compactor_.running(); }
     // `evicting`: memory is above maxmemory, and keys go for it at this moment.
     void work(bool evicting);
@@ -65,6 +68,8 @@ class Compaction {
     [[nodiscard]] std::uint64_t holes() const;
     void begin();
     void give_back_pages();
+    [[nodiscard]] bool is_hurried() const { return hurry_until_us_ != 0; }
+    [[nodiscard]] bool is_urgent() const { return is_hurried() || tight(); }
 
     const Keyspace& keyspace_;
     Compactor compactor_;
@@ -79,6 +84,7 @@ class Compaction {
     std::uint64_t malloc_holes_ = 0;  // as last measured, and
     std::uint64_t kept_pages_ = 0;    //   what malloc keeps of freed memory
     std::int64_t next_pages_us_ = 0;
+    std::int64_t hurry_until_us_ = 0;  // 0: no hurry
     bool giving_back_ = false;
 };
 
