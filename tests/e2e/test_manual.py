@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""The examples of the README and the guides work as written, and all links resolve. manual.py describes the notation."""
+"""The examples of the README, the tutorial and the guides work as written, and all links resolve.
+
+manual.py describes the notation.
+"""
 import os
 import pathlib
 import re
@@ -18,7 +21,7 @@ pytestmark = keel.keel_only
 ROOT = pathlib.Path(keel.ROOT)
 DOCS = ROOT / "docs"
 README = ROOT / "README.md"
-GUIDES = sorted((DOCS / "guides").glob("*.md"))
+GUIDES = [DOCS / "tutorial.md"] + sorted((DOCS / "guides").glob("*.md"))
 SOURCE_DIRECTORIES = "cluster conf datatypes persistence protocol replication sentinel server tools/backup".split()
 
 
