@@ -175,6 +175,30 @@ class MemoryOrPercent final : public Kind {
     Field<BytesOrPercent> field_;
 };
 
+class MemoryOrAuto final : public Kind {
+  public:
+    explicit MemoryOrAuto(Field<SizeOrAuto> field) : field_(field) {}
+    Status set(Settings& settings, std::span<const std::string> words, Origin /*origin*/) const override {
+        const bool is_auto = equal_nocase(words[0], "auto");
+        const auto bytes = parse_memory(words[0]);
+        if (!is_auto && !bytes) return kNotMemory;
+        field_.edit(settings) = {.bytes = is_auto ? 0 : *bytes, .is_auto = is_auto};
+        return {};
+    }
+    [[nodiscard]] std::string accepted_values() const override { return "size, or auto"; }
+    [[nodiscard]] std::string text(const Settings& settings) const override {
+        const SizeOrAuto& value = field_.read(settings);
+        return value.is_auto && value.bytes == 0 ? "auto" : fmt::format("{}", value.bytes);
+    }
+    [[nodiscard]] std::vector<std::string> file_values(const Settings& settings) const override {
+        const SizeOrAuto& value = field_.read(settings);
+        return {value.is_auto ? "auto" : memory_text(value.bytes)};
+    }
+
+  private:
+    Field<SizeOrAuto> field_;
+};
+
 class Text final : public Kind {
   public:
     explicit Text(Field<std::string> field) : field_(field) {}
@@ -376,6 +400,10 @@ template Parameter memory(Bytes, Field<std::uint64_t>, Range, Traits, Bytes);
 
 Parameter memory_or_percent(Bytes name, Field<BytesOrPercent> field, Traits traits, Bytes help) {
     return {name, std::make_unique<MemoryOrPercent>(field), traits, help};
+}
+
+Parameter memory_or_auto(Bytes name, Field<SizeOrAuto> field, Traits traits, Bytes help) {
+    return {name, std::make_unique<MemoryOrAuto>(field), traits, help};
 }
 
 Parameter string(Bytes name, Field<std::string> field, Traits traits, Bytes help) {

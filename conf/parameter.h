@@ -31,6 +31,7 @@ namespace keel {
 
 struct BytesOrPercent;
 struct Settings;
+struct SizeOrAuto;
 
 using Words = std::vector<std::string>;
 
@@ -152,6 +153,8 @@ Parameter octal(Bytes name, Field<std::uint32_t> field, Range range, Traits trai
 template <typename T>
 Parameter memory(Bytes name, Field<T> field, Range range, Traits traits, Bytes help);
 Parameter memory_or_percent(Bytes name, Field<BytesOrPercent> field, Traits traits, Bytes help);
+// CONFIG GET shows the bytes of `auto`, if the field has them.
+Parameter memory_or_auto(Bytes name, Field<SizeOrAuto> field, Traits traits, Bytes help);
 Parameter string(Bytes name, Field<std::string> field, Traits traits, Bytes help);
 // One word out of a list. T is an enum class or bool.
 template <typename T, std::size_t N>

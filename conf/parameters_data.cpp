@@ -5,6 +5,7 @@
 
 #include "conf/compared_values.h"
 #include "conf/eviction_policies.h"
+#include "conf/memory_sizes.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "protocol/base/words.h"
@@ -26,9 +27,16 @@ constexpr Named<EvictionPolicy> kPolicies[] = {
     {"volatile-reuse", EvictionPolicy::volatile_reuse},   {"allkeys-reuse", EvictionPolicy::allkeys_reuse}};
 
 void add_memory(Rows& rows) {
-    rows.push_back(memory("maxmemory", memory_of<&Memory::max_bytes>, {0, kMaxUlong}, {kPublic, kLocal, Hook::tier},
-                          "Memory limit. When it is reached, keys are evicted or writes are refused, according to "
-                          "maxmemory-policy. 0 means no limit."));
+    const auto derive = [](Settings& settings) { derive_memory_sizes(settings.memory); };
+    rows.push_back(memory_or_auto("memory-limit", memory_of<&Memory::wanted_limit>, {kPublic, kLocal, Hook::tier},
+                                  "All memory of the process and its children. auto is the limit of its cgroup, or else "
+                                  "the machine's memory and swap. 0 means no limit.")
+                       .adjusted(derive));
+    rows.push_back(memory_or_auto("maxmemory", memory_of<&Memory::wanted_max>, {kPublic, kLocal, Hook::tier},
+                                  "Memory for data. When it is reached, keys are evicted or writes are refused, according "
+                                  "to maxmemory-policy. auto derives it from memory-limit, and CONFIG GET then gives the "
+                                  "bytes. With 0, the policy applies only when memory-limit is reached.")
+                       .adjusted(derive));
     rows.push_back(choice(
         "maxmemory-policy", memory_of<&Memory::policy>, kPolicies, {kPublic, compared::eviction_scope, kLive},
         "Eviction policy. noeviction refuses writes instead. The allkeys policies choose among all keys, the volatile "

@@ -19,7 +19,8 @@ constexpr Named<Snapshot::Sanitize> kSanitize[] = {
     {"no", Snapshot::Sanitize::no}, {"yes", Snapshot::Sanitize::yes}, {"clients", Snapshot::Sanitize::clients}};
 
 constexpr Named<Snapshot::Method> kSnapshotMethod[] = {{"fork", Snapshot::Method::fork},
-                                                       {"forkless", Snapshot::Method::forkless}};
+                                                       {"forkless", Snapshot::Method::forkless},
+                                                       {"auto", Snapshot::Method::automatic}};
 
 constexpr Named<Snapshot::VersionCheck> kVersionCheck[] = {{"strict", Snapshot::VersionCheck::strict},
                                                            {"relaxed", Snapshot::VersionCheck::relaxed}};
@@ -43,11 +44,12 @@ void add_snapshot(Rows& rows) {
                        .checked(checks::rdb_file_name));
     rows.push_back(choice("snapshot-method", snapshot<&Snapshot::method>, kSnapshotMethod, {kPublic, kLocal, kLive},
                           "How BGSAVE, AOF rewrites and full resyncs read the data: in a child process, or in slices "
-                          "between commands. If fork() fails, the forkless method is used."));
+                          "between commands. auto forks if a second copy of the process would fit into memory-limit. If "
+                          "fork() fails, the forkless method is used."));
     rows.push_back(memory("snapshot-buffer-limit", snapshot<&Snapshot::buffer_limit_bytes>, {0, kMaxLong},
                           {kPublic, kLocal, kLive},
                           "Extra memory of a forkless snapshot. At the limit, writes to keys that are not saved yet "
-                          "wait. 0 means 2% of the used memory, and at least 64mb."));
+                          "wait. 0 means 2% of the used memory and at least 64mb, but at most a quarter of the pool."));
     rows.push_back(integer("snapshot-stall-timeout", snapshot<&Snapshot::stall_timeout_s>, {1, kMaxInt},
                            {kPublic, kLocal, kLive},
                            "Seconds after which a forkless snapshot fails if writes wait for it and its disk or "

@@ -12,6 +12,9 @@
 
 namespace keel {
 
+// The method that a snapshot would try now: never `automatic`.
+[[nodiscard]] Snapshot::Method next_snapshot_method(const Snapshot& settings);
+
 class ConfiguredSource final : public SnapshotSource {
   public:
     ConfiguredSource(Keyspace& keyspace, const SettingsView& settings, const Clock& clock)

@@ -17,6 +17,7 @@
 #include <exception>
 
 #include "conf/config.h"
+#include "conf/memory_sizes.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/network.h"
 #include "conf/settings/process.h"
@@ -24,6 +25,7 @@
 #include "conf/settings/tls.h"
 #include "datatypes/encodings/hash.h"
 #include "protocol/base/log.h"
+#include "protocol/base/memory_cgroup.h"
 #include "protocol/base/memory_use.h"
 #include "server/acl/access.h"
 #include "server/cluster/cluster_node.h"
@@ -255,6 +257,9 @@ int run(int argc, const char* const* argv) {
     if (arguments.sentinel) be_sentinel(config, facts);
     read_directives(config, facts);
     if (const Status loaded = config.load(arguments); !loaded) return fail(loaded.error().text());
+    Memory& memory = config.edit(config.settings().memory);
+    memory.available_bytes = available_memory_limit();
+    derive_memory_sizes(memory);
     if (facts.sentinel) {
         if (const Status read = finish_sentinel(config, *facts.sentinel); !read) return fail(read.error().text());
     }

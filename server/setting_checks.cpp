@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "conf/compared_values.h"
+#include "conf/memory_sizes.h"
 #include "conf/settings/acl.h"
 #include "conf/settings/aof.h"
 #include "conf/settings/cluster.h"
@@ -108,6 +109,7 @@ void add_consistency_warnings(const Server& server, std::vector<std::string>& wa
 
 Status validate(const SettingsView& settings) {
     KEEL_TRY(refuse_unsafe(settings));
+    KEEL_TRY(check_memory_limit(settings.memory, settings.replication.backlog_bytes));
     KEEL_TRY(check_cluster_settings(settings));
     KEEL_TRY(compared::check_allowed_names(settings));
     KEEL_TRY(Tier::check_settings(settings));

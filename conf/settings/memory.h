@@ -41,8 +41,20 @@ enum class EvictableKeys : std::uint8_t { none, with_ttl, all };
     return policy == EvictionPolicy::allkeys_lrm || policy == EvictionPolicy::volatile_lrm;
 }
 
+struct SizeOrAuto {
+    std::uint64_t bytes = 0;
+    bool is_auto = false;
+};
+
 struct Memory {
-    std::uint64_t max_bytes = 0;  // 0: no limit
+    // In force; 0 means none. derive_memory_sizes() computes these two from the next four (conf/memory_sizes.h).
+    std::uint64_t max_bytes = 0;    // of the data
+    std::uint64_t limit_bytes = 0;  // of the process
+    SizeOrAuto wanted_max;          // `maxmemory`; with `auto`, its bytes are derived too
+    SizeOrAuto wanted_limit{.is_auto = true};
+    std::uint64_t available_bytes = 0;  // the cgroup's limit, or the machine's memory and swap; 0: unknown
+    std::uint64_t ceiling_bytes = 0;    // the data that fits into the limit, while memory is short; otherwise 0
+
     EvictionPolicy policy = EvictionPolicy::noeviction;
     std::int32_t samples = 5;
     std::int32_t eviction_tenacity = 10;  // 0 to 100: how long one call may evict

@@ -18,7 +18,7 @@ struct SavePoint {
 struct Snapshot {
     std::vector<SavePoint> save{{3600, 1}, {300, 100}, {60, 10000}};
     std::string file = "dump.rdb";
-    enum class Method : std::uint8_t { fork, forkless } method = Method::fork;
+    enum class Method : std::uint8_t { fork, forkless, automatic } method = Method::automatic;
     std::uint64_t buffer_limit_bytes = 0;  // 0: by the size of the data
     std::int32_t stall_timeout_s = 10;
     bool compression = true;

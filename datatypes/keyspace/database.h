@@ -104,6 +104,8 @@ class Database {
 
     // Null while the server has no namespaces.
     [[nodiscard]] DatabaseNamespaces* namespaces() const { return hooks_.namespaces(); }
+    // See Keyspace::accounts().
+    [[nodiscard]] DatabaseNamespaces* accounts() const { return hooks_.accounts(); }
 
     // Null if the database has had no key of an indexed type since the last flush.
     [[nodiscard]] const std::shared_ptr<KeyIndex>& key_index() const { return key_index_; }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 
+#include "conf/settings/memory.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/feed_keys.h"
@@ -238,8 +239,8 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
     const bool counts_ttls = home_.ages.reuse_scope() == ReuseScope::volatile_keys || namespaces() != nullptr;
     if (counts_ttls && !same_shape && deadline != kNoDeadline) [[unlikely]]
         count_new_ttl(home_, index_, *entry, key.hash);
-    if (namespaces() != nullptr) [[unlikely]]
-        namespaces()->replace(*existing, *entry, key.hash);
+    if (accounts() != nullptr) [[unlikely]]
+        accounts()->replace(*existing, *entry, key.hash);
     table_.replace(existing, entry, key.hash);
     expected.invalidate();
     if (old_deadline != kNoDeadline && old_deadline == deadline) {
@@ -259,7 +260,7 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
 
 Entry* Database::change_form(const Key& key, Entry& entry, const ValueRef& value) {
     const Entry* const from = &entry;
-    if (namespaces() != nullptr) namespaces()->open(entry, key.hash);
+    if (accounts() != nullptr) accounts()->open(entry, key.hash);
     Entry* const to = put(key, &entry, value, entry.deadline());
     if (hooks_.changes() != nullptr) hooks_.changes()->report_move(*this, from, *to);
     return to;
@@ -323,7 +324,7 @@ void Database::retire(const ValueRef& value, bool lazily) {
 }
 
 void Database::clear(bool lazily) {
-    if (namespaces() != nullptr) namespaces()->clear();
+    if (accounts() != nullptr) accounts()->clear();
     if (hooks_.changes() != nullptr) hooks_.changes()->report_reset(*this);
     for (DatasetPart* const part : home_.parts.all()) part->on_flush(*this);
     if (table_.size() == 0 && hooks_.views() == nullptr) return;
@@ -413,10 +414,10 @@ Entry* Database::compacted(Entry* entry) {
     Entry* const fresh = entry->copy_if_sparse();
     if (fresh == nullptr) return entry;
     expected.invalidate();
-    if (namespaces() != nullptr) {
+    if (accounts() != nullptr) {
         const std::uint64_t hash = EntryTraits::hash(entry);
-        namespaces()->open(*entry, hash);
-        namespaces()->replace(*entry, *fresh, hash);
+        accounts()->open(*entry, hash);
+        accounts()->replace(*entry, *fresh, hash);
     }
     if (entry->has_deadline()) deadlines_->replace(entry, fresh);
     if (member_deadline(*entry) != kNoDeadline) member_deadlines_->replace(entry, fresh);
@@ -427,7 +428,7 @@ Entry* Database::compacted(Entry* entry) {
 
 void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry&, std::uint64_t cursor)> unfinished) {
     // Their scan would read the table while the segment is half moved.
-    if (namespaces() != nullptr && namespaces()->is_scanning()) return;
+    if (accounts() != nullptr && accounts()->is_scanning()) return;
     table_.compact(segment, [&](Entry* entry) {
         entry = compacted(entry);
         if (entry->is_string() && entry->value().payload == nullptr) return entry;
@@ -439,7 +440,7 @@ void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry
 
 std::uint64_t Database::compact_value(const Entry& entry, std::uint64_t cursor) {
     if (hooks_.views() != nullptr && hooks_.views()->is_pinned(entry.value().payload)) return 0;
-    if (namespaces() != nullptr) namespaces()->open(entry, EntryTraits::hash(&entry));
+    if (accounts() != nullptr) accounts()->open(entry, EntryTraits::hash(&entry));
     return type_ops(entry.type()).compact(const_cast<Entry&>(entry), cursor);  // the content stays the same
 }
 
@@ -460,7 +461,7 @@ std::size_t Database::remove_due_members(Entry* entry, UnixMs now, std::size_t m
     const UnixMs before = member_deadline(*entry);
     if (hooks_.changes() != nullptr)
         hooks_.changes()->record_change(*this, *entry, hash_key(entry->key()), ChangeCause::expiry);
-    if (namespaces() != nullptr) namespaces()->open(*entry, EntryTraits::hash(entry));
+    if (accounts() != nullptr) accounts()->open(*entry, EntryTraits::hash(entry));
     std::vector<std::string> names;
     const std::size_t removed = ops.remove_due(*entry, now, most, [&](Bytes name, UnixMs deadline) {
         names.emplace_back(name);
@@ -507,7 +508,10 @@ Keyspace::Keyspace(int databases, LazyFree& lazy_free, KeyspaceListener& listene
     for (int i = 0; i < databases; ++i) databases_.push_back(std::make_unique<Database>(*this, i));
 }
 
-Keyspace::~Keyspace() { namespaces_.reset(); }
+Keyspace::~Keyspace() {
+    namespaces_ = nullptr;
+    accounts_.reset();
+}
 
 std::size_t Keyspace::keys() const {
     std::size_t total = 0;
@@ -532,10 +536,14 @@ void Keyspace::remove(Database& db, const Key& key, const Entry* entry, ChangeCa
 }
 
 void Keyspace::configure_namespaces(const SettingsView& settings) {
-    if (namespaces_ == nullptr && settings.namespaces.all.empty()) return;
-    if (namespaces_ == nullptr) namespaces_ = std::make_unique<Namespaces>(*this, lazy_free_);
-    namespaces_->configure(settings);  // also without any, since it frees large indexes in the background
-    if (settings.namespaces.all.empty()) namespaces_.reset();
+    const bool has_named = !settings.namespaces.all.empty();
+    const bool counts = has_named || settings.memory.max_bytes != 0;
+    if (accounts_ == nullptr && !counts) return;
+    if (accounts_ == nullptr) accounts_ = std::make_unique<Namespaces>(*this, lazy_free_);
+    accounts_->configure(settings);  // also without any, since it frees large indexes in the background
+    if (has_named && namespaces_ == nullptr) accounts_->reset_counters();
+    namespaces_ = has_named ? accounts_.get() : nullptr;
+    if (!counts) accounts_.reset();
 }
 
 Namespace* Keyspace::named_namespace(int db, Bytes key) const {
@@ -617,7 +625,7 @@ void Keyspace::swap(int a, int b) {
     db(b).index_ = b;
     expiry_tree_.invalidate(a);
     expiry_tree_.invalidate(b);
-    if (namespaces_ != nullptr) namespaces_->on_swap(a, b);
+    if (accounts_ != nullptr) accounts_->on_swap(a, b);
     changes.report_renumbering(db(a));
     changes.report_renumbering(db(b));
 }

@@ -24,6 +24,7 @@
 #include "datatypes/keyspace/lag_histogram.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "datatypes/keyspace/pinned_keys.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "datatypes/keyspace/shared_keys.h"
 
 namespace keel {
@@ -135,7 +136,9 @@ class Keyspace {
     // Not in the middle of a write. Ends the life of the namespaces that the settings no longer have.
     void configure_namespaces(const SettingsView& settings);
     // Null while none is configured.
-    [[nodiscard]] Namespaces* namespaces() const { return namespaces_.get(); }
+    [[nodiscard]] Namespaces* namespaces() const { return namespaces_; }
+    // The same object, which also exists under `maxmemory` alone. It then only counts the bytes of the keys.
+    [[nodiscard]] Namespaces* accounts() const { return accounts_.get(); }
     // Null for a key of `default`.
     [[nodiscard]] Namespace* named_namespace(int db, Bytes key) const;
     // Each namespace has its own.
@@ -175,6 +178,7 @@ class Keyspace {
     SharedKeys shared;
     KeyChanges changes;
     DatasetParts parts;
+    PoolRoom pool;
     search::Catalog* search = nullptr;  // null in programs without search
 
   private:
@@ -205,7 +209,8 @@ class Keyspace {
     UnixMs now_ms_;
     ExpiryTree expiry_tree_;  // outlives the databases, whose destructors use it
     std::vector<std::unique_ptr<Database>> databases_;
-    std::unique_ptr<Namespaces> namespaces_;
+    std::unique_ptr<Namespaces> accounts_;
+    Namespaces* namespaces_ = nullptr;
 };
 
 // ---- The look-ups of Database, which every command goes through ----

@@ -48,6 +48,11 @@ std::uint64_t Namespace::bytes() const {
     return charges_ + indexed * kBytesPerIndexedKey + own_ages_.reuse.memory_bytes();
 }
 
+void Namespace::update_total() {
+    const std::uint64_t now = bytes();
+    total_bytes_ += now - std::exchange(bytes_in_total_, now);
+}
+
 void Namespace::reset(unsigned parts) {
     pending_ |= parts;
     if ((parts & kCounts) != 0) keys_ = charges_ = 0;
@@ -63,6 +68,7 @@ void Namespace::reset(unsigned parts) {
     if (!has_candidate_index()) pending_ &= ~unsigned{kCandidates};
     if (order_ == nullptr) pending_ &= ~unsigned{kOrder};
     needs_new_scan_ = needs_new_scan_ || (pending_ & parts) != 0;
+    update_total();
 }
 
 void Namespace::begin_scan() {
@@ -77,6 +83,7 @@ void Namespace::catch_up(Entry& entry) {
     }
     if (is_pending(kCandidates) && is_candidate(entry)) candidates_.insert(&entry, EntryTraits::hash(&entry));
     if (is_pending(kOrder) && is_in_order(entry)) order_->insert(entry);
+    update_total();
 }
 
 void Namespace::insert(Entry& entry, std::uint64_t hash) {
@@ -87,10 +94,9 @@ void Namespace::insert(Entry& entry, std::uint64_t hash) {
 
 void Namespace::remove(const Entry& entry, std::uint64_t hash, std::uint64_t charge) {
     KEEL_CHECK(keys_ != 0);
-    recharge(charge, 0);
-    if (--keys_ == 0) charges_ = 0;
     if (is_candidate(entry)) candidates_.erase_item(&entry, hash);
     if (is_in_order(entry)) order_->erase(entry);
+    recharge(--keys_ == 0 ? std::max(charge, charges_) : charge, 0);
 }
 
 void Namespace::replace(const Entry& old, Entry& fresh, std::uint64_t hash) {
@@ -107,6 +113,7 @@ void Namespace::replace(const Entry& old, Entry& fresh, std::uint64_t hash) {
 void Namespace::recharge(std::uint64_t before, std::uint64_t after) {
     KEEL_DCHECK(charges_ >= before);
     charges_ = charges_ - std::min(charges_, before) + after;
+    update_total();
 }
 
 bool Namespace::matches(std::span<const Entry* const> entries) const {

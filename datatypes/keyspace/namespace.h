@@ -40,9 +40,10 @@ class Namespace {
   public:
     enum Part : std::uint8_t { kCounts = 1, kCandidates = 2, kOrder = 4, kAllParts = 7 };
 
-    // `server_ages` is given for `default`, which all databases share.
-    explicit Namespace(LazyFree& lazy_free, Ages* server_ages = nullptr)
-        : lazy_free_(lazy_free), ages_(server_ages != nullptr ? *server_ages : own_ages_) {}
+    // `server_ages` is given for `default`, which all databases share. It keeps its bytes() added to `total_bytes`.
+    Namespace(LazyFree& lazy_free, std::uint64_t& total_bytes, Ages* server_ages = nullptr)
+        : lazy_free_(lazy_free), total_bytes_(total_bytes), ages_(server_ages != nullptr ? *server_ages : own_ages_) {}
+    ~Namespace() { total_bytes_ -= bytes_in_total_; }
     Namespace(const Namespace&) = delete;
     Namespace& operator=(const Namespace&) = delete;
 
@@ -99,7 +100,11 @@ class Namespace {
         return order_ != nullptr && entry.key().starts_with(settings_.prefix);
     }
 
+    void update_total();
+
     LazyFree& lazy_free_;
+    std::uint64_t& total_bytes_;
+    std::uint64_t bytes_in_total_ = 0;
     NamespaceSettings settings_;
     EvictionPolicy policy_ = EvictionPolicy::noeviction;
     EvictableKeys candidate_rule_ = EvictableKeys::none;

@@ -31,14 +31,12 @@ EvictableKeys candidates_for(const NamespaceSettings& space, const SettingsView&
 
 Namespaces::Namespaces(Keyspace& keyspace, LazyFree& lazy_free)
     : keyspace_(keyspace), lazy_free_(lazy_free), charges_(keyspace.changes) {
-    for (int db = 0; db < keyspace.count(); ++db) {
-        databases_.push_back(std::make_unique<DatabaseNamespaces>(charges_, lazy_free, keyspace.ages));
-        keyspace.db(db).hooks_.set_namespaces(&in(db));
-    }
+    for (int db = 0; db < keyspace.count(); ++db)
+        databases_.push_back(std::make_unique<DatabaseNamespaces>(charges_, lazy_free, bytes_, keyspace.ages));
 }
 
 Namespaces::~Namespaces() {
-    for (int db = 0; db < keyspace_.count(); ++db) keyspace_.db(db).hooks_.set_namespaces(nullptr);
+    for (int db = 0; db < keyspace_.count(); ++db) keyspace_.db(db).hooks_.set_accounts(nullptr, false);
 }
 
 // ---- Settings
@@ -54,13 +52,14 @@ void Namespaces::configure(const SettingsView& settings) {
         };
         const auto found = std::ranges::find_if(earlier, is_same);
         Namespace& space =
-            *named_.emplace_back(found != earlier.end() ? std::move(*found) : std::make_unique<Namespace>(lazy_free_));
+            *named_.emplace_back(found != earlier.end() ? std::move(*found) : std::make_unique<Namespace>(lazy_free_, bytes_));
         space.ages().set_now(keyspace_.now());
         space.configure(wanted, settings.memory, candidates_for(wanted, settings));
         by_database[wanted.db].push_back(&space);
     }
     for (int db = 0; db < keyspace_.count(); ++db) {
         DatabaseNamespaces& spaces = in(db);
+        keyspace_.db(db).hooks_.set_accounts(&spaces, !named_.empty());
         const auto found = by_database.find(db);
         const bool has_named = found != by_database.end();
         // Without a named namespace, the database's own table serves as the candidates.
@@ -82,7 +81,7 @@ void Namespaces::on_swap(int a, int b) {
     }
     for (const int db : {a, b}) in(db).reset_all();
     for (const int db : {a, b}) {
-        keyspace_.db(db).hooks_.set_namespaces(&in(db));
+        keyspace_.db(db).hooks_.set_accounts(&in(db), true);
         start_scan(db);
     }
 }

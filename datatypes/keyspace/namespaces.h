@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// All namespaces of a Keyspace, which has this object only while one is configured. The keys outside them form `default`,
-// which has a part in each database.
+// All namespaces of a Keyspace, which has this object only while one is configured or `maxmemory` is set. The keys outside
+// them form `default`, which has a part in each database.
 //
 //     Namespaces ─┬─ Namespace, by name
 //                 ├─ DatabaseNamespaces, by database ── its part of `default`
@@ -43,6 +43,9 @@ class Namespaces {
     [[nodiscard]] DatabaseNamespaces& in(int db) const { return *databases_[static_cast<std::size_t>(db)]; }
     [[nodiscard]] ScanHandles& scan_handles() { return scan_handles_; }
 
+    // The sum of Namespace::bytes(), which is too low while a scan runs. O(1)
+    [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+
     // O(databases)
     struct Totals {
         std::uint64_t keys = 0;
@@ -72,6 +75,7 @@ class Namespaces {
 
     Keyspace& keyspace_;
     LazyFree& lazy_free_;
+    std::uint64_t bytes_ = 0;
     OpenCharges charges_;
     ScanHandles scan_handles_;
     std::vector<std::unique_ptr<Namespace>> named_;

@@ -12,19 +12,19 @@ namespace keel {
 [[gnu::noinline]] void WriteHooks::before_insert(const Database& db, Entry& entry, std::uint64_t hash) const {
     if (views_ != nullptr) views_->before_change(hash);
     if (changes_ != nullptr) changes_->record_insertion(db, Key{entry.key(), hash});
-    if (namespaces_ != nullptr) namespaces_->insert(entry, hash);
+    if (accounts_ != nullptr) accounts_->insert(entry, hash);
 }
 
 [[gnu::noinline]] void WriteHooks::before_modify(const Database& db, const Entry& entry, std::uint64_t hash) const {
     if (views_ != nullptr) views_->before_modify(entry, hash);
     if (changes_ != nullptr) changes_->record_change(db, entry, hash);
-    if (namespaces_ != nullptr) namespaces_->open(entry, hash);
+    if (accounts_ != nullptr) accounts_->open(entry, hash);
 }
 
 [[gnu::noinline]] void WriteHooks::before_remove(const Database& db, const Entry& entry, std::uint64_t hash) const {
     if (views_ != nullptr) views_->before_change(hash);
     if (changes_ != nullptr) changes_->record_change(db, entry, hash);
-    if (namespaces_ != nullptr) namespaces_->remove(entry, hash);
+    if (accounts_ != nullptr) accounts_->remove(entry, hash);
 }
 
 }  // namespace keel

@@ -24,12 +24,15 @@ class WriteHooks {
     void set(ReadViews* views, KeyChanges* changes) {
         views_ = views;
         changes_ = changes;
-        any_ = views != nullptr || changes != nullptr || namespaces_ != nullptr;
+        any_ = views != nullptr || changes != nullptr || accounts_ != nullptr;
     }
     // Null while the server has no namespaces.
     [[nodiscard]] DatabaseNamespaces* namespaces() const { return namespaces_; }
-    void set_namespaces(DatabaseNamespaces* namespaces) {
-        namespaces_ = namespaces;
+    // Null while the server has neither namespaces nor `maxmemory`.
+    [[nodiscard]] DatabaseNamespaces* accounts() const { return accounts_; }
+    void set_accounts(DatabaseNamespaces* accounts, bool has_namespaces) {
+        accounts_ = accounts;
+        namespaces_ = has_namespaces ? accounts : nullptr;
         set(views_, changes_);
     }
 
@@ -42,6 +45,7 @@ class WriteHooks {
     ReadViews* views_ = nullptr;
     KeyChanges* changes_ = nullptr;
     DatabaseNamespaces* namespaces_ = nullptr;
+    DatabaseNamespaces* accounts_ = nullptr;
 };
 
 }  // namespace keel

@@ -64,7 +64,8 @@ std::uint64_t ForklessSource::buffer_limit_bytes() const {
     constexpr std::uint64_t kPercent = 2;
     if (job_ != nullptr) return job_->limit_bytes;
     const std::uint64_t configured = settings_.snapshot.buffer_limit_bytes;
-    return configured != 0 ? configured : std::max(kMinBytes, used_memory() / 100 * kPercent);
+    if (configured != 0) return configured;
+    return std::min(std::max(kMinBytes, used_memory() / 100 * kPercent), keyspace_.pool.size_bytes / 4);
 }
 
 Result<int> ForklessSource::start(const rdb::SnapshotContent& content, const SnapshotTask& task) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "protocol/base/memory_cgroup.h"
 
+#include <sys/sysinfo.h>
+
 #include <algorithm>
 #include <fstream>
 #include <sstream>
@@ -71,6 +73,13 @@ std::optional<std::uint64_t> cgroup_memory_limit(const std::string& process_dire
             lower_to_limits(*mount, *cgroup, lowest);
     }
     return lowest;
+}
+
+std::uint64_t available_memory_limit() {
+    struct sysinfo info {};
+    const std::uint64_t machine = sysinfo(&info) == 0 ? (std::uint64_t{info.totalram} + info.totalswap) * info.mem_unit : 0;
+    const std::uint64_t of_cgroup = cgroup_memory_limit().value_or(machine);
+    return machine == 0 ? of_cgroup : std::min(of_cgroup, machine);
 }
 
 }  // namespace keel

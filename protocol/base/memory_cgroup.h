@@ -12,4 +12,7 @@ namespace keel {
 // The lowest limit of the process' cgroup and of its visible ancestors. None if there is none, or it cannot be read.
 [[nodiscard]] std::optional<std::uint64_t> cgroup_memory_limit(const std::string& process_directory = "/proc/self");
 
+// That limit, or the machine's memory and swap if they are less.
+[[nodiscard]] std::uint64_t available_memory_limit();
+
 }  // namespace keel

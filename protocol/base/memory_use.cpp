@@ -6,6 +6,7 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -123,6 +124,17 @@ std::uint64_t malloced_bytes() noexcept {
 #else
     return mallinfo2().uordblks;
 #endif
+}
+
+namespace {
+std::atomic<std::uint64_t> g_max_malloced_bytes{std::numeric_limits<std::uint64_t>::max()};
+}  // namespace
+
+void set_max_malloced_bytes(std::uint64_t bytes) noexcept { g_max_malloced_bytes.store(bytes, std::memory_order_relaxed); }
+
+std::uint64_t allocatable_bytes() noexcept {
+    const std::uint64_t max_bytes = g_max_malloced_bytes.load(std::memory_order_relaxed);
+    return max_bytes - std::min(max_bytes, malloced_bytes());
 }
 
 std::uint64_t resident_bytes() noexcept {

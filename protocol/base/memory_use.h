@@ -24,6 +24,11 @@ void unregister_thread_memory();
 // the others: the counters of one that has ended are gone.
 [[nodiscard]] std::uint64_t malloced_bytes() noexcept;
 
+// Sets the value of malloced_bytes() at which the process would exceed its memory limit. UINT64_MAX: there is none.
+void set_max_malloced_bytes(std::uint64_t bytes) noexcept;
+// What is left of that. Nothing enforces it: code that can refuse or wait asks before it allocates much.
+[[nodiscard]] std::uint64_t allocatable_bytes() noexcept;
+
 // Resident bytes of this process, from the kernel. A system call or two.
 [[nodiscard]] std::uint64_t resident_bytes() noexcept;
 
