@@ -116,6 +116,7 @@ class FileEncryption;
 class KeyDigests;
 class MetricsPort;
 class NamespaceLimits;
+class PartialFlushes;
 class RequestTracer;
 class SearchService;
 class SentinelNode;
@@ -190,6 +191,7 @@ struct Server {
     ScriptHost script_host;
     std::unique_ptr<script::Scripting> scripting;
     std::unique_ptr<CommandFamilies> families;
+    PartialFlushes* partial_flushes = nullptr;  // one of the features; null in a Sentinel
     std::vector<std::unique_ptr<Service>> features;
     acl::Users users;  // below the families: it has to know all commands
     acl::AccessLog access_log;

@@ -23,6 +23,8 @@
 
 namespace keel {
 
+class Flusher;
+class GrowthLimits;
 class PrecomputedResults;
 class Shards;
 class Slicer;
@@ -53,6 +55,8 @@ struct Context {
     Result<std::string> (*encode_value)(const ValueRef&, const SettingsView&) = nullptr;
     PrecomputedResults* precomputed = nullptr;  // for the life of the dispatcher; null: handlers compute everything
     Shards* shards = nullptr;                   // for the life of the dispatcher; null outside cluster mode
+    Flusher* flusher = nullptr;                 // for the life of the dispatcher; null: a flush removes every key
+    GrowthLimits* growth_limits = nullptr;      // for the life of the dispatcher; null: a write may have any size
 
     [[nodiscard]] Reply& reply() const { return *out; }
     [[nodiscard]] Database& db() const { return *database; }
