@@ -25,13 +25,18 @@ from keel import PATIENCE, ROOT, SANITIZED
 from surroundings import CLONE_NEWNET, _enable_loopback, _enter_namespace, _skip_unless_allowed
 
 FENCE = re.compile(r"^( *)```(\w*)\n(.*?)^ *```$", re.M | re.S)
+REFERENCE = re.compile(r'(?:"([^"\n\\]+)\\?" in )?(?<![\w./-])([\w./-]*\w\.md)\b(?:#([\w-]+))?')
 TIMEOUT_SECONDS = 90 * PATIENCE
 
 
-def markdown_files():
+def project_files(skipped_directories=()):
     for directory, subdirectories, names in os.walk(ROOT):
-        subdirectories[:] = [name for name in subdirectories if not name.startswith((".", "build", "node_modules"))]
-        yield from (pathlib.Path(directory, name) for name in names if name.endswith(".md"))
+        subdirectories[:] = [name for name in subdirectories if not name.startswith((".", "build", "node_modules", *skipped_directories))]
+        yield from (pathlib.Path(directory, name) for name in names)
+
+
+def markdown_files():
+    return [file for file in project_files() if file.suffix == ".md"]
 
 
 def code_blocks(text, language):
@@ -60,6 +65,18 @@ def broken_links(page):
         target = page.parent / path if path else page
         if not target.exists() or (anchor and target.suffix == ".md" and anchor not in anchors(target.read_text())):
             broken.append(link)
+    return broken
+
+
+def broken_references(text, pages):
+    """Outside Markdown, a page is named by the end of its path. A section is `PAGE#anchor` or `"Heading" in PAGE`."""
+    broken = []
+    for reference in REFERENCE.finditer(text) if ".md" in text else ():
+        heading, path, anchor = reference.groups()
+        ending = "/" + path.removeprefix("/usr/share/doc/keel").lstrip("./")
+        wanted = anchors(f"# {heading}") if heading else {anchor} - {None}
+        if not any(str(page).endswith(ending) and wanted <= anchors(page.read_text()) for page in pages):
+            broken.append(reference[0])
     return broken
 
 

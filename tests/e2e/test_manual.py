@@ -111,6 +111,15 @@ def test_links_and_anchors_resolve():
     assert [(str(page.relative_to(ROOT)), link) for page in pages for link in manual.broken_links(page)] == []
 
 
+def test_references_from_other_files_resolve():
+    """These are in messages, comments, the dashboard, the alert rules, the man pages and keel.conf."""
+    pages = manual.markdown_files()
+    files = [file for file in manual.project_files(["tests", "__pycache__"]) if file.suffix != ".md" and file.is_file()]
+    assert {ROOT / "conf/keel.conf", ROOT / "packaging/man/keel-server.1", ROOT / "packaging/prometheus/alerts.yml"} <= set(files)
+    assert [f"{file.relative_to(ROOT)}: {reference}" for file in files
+            for reference in manual.broken_references(file.read_text(errors="replace"), pages)] == []
+
+
 def test_the_index_lists_every_page():
     listed = {link.partition("#")[0] for link in manual.local_links((DOCS / "README.md").read_text())}
     assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md")} - listed == {"README.md"}
@@ -142,3 +151,14 @@ def test_a_wrong_link_is_detected(tmp_path):
     page = tmp_path / "page.md"
     page.write_text("# A `b`, c\n# A b c\n[1](#a-b-c) [2](page.md#a-b-c-1) [3](#a-b) [4](other.md) `[5](code.md)`\n")
     assert manual.broken_links(page) == ["#a-b", "other.md"]
+
+
+@pytest.mark.parametrize("reference, resolves", [
+    ("docs/page.md", True), ("/usr/share/doc/keel/docs/page.md#a-b", True), ("../page.md", True), (r'"A b\" in docs/page.md', True),
+    ("docs/other.md", False), ("guides/page.md", False), ("age.md", False), ("page.md#a", False), (r'"A\" in docs/page.md', False),
+])
+def test_a_wrong_reference_is_detected(tmp_path, reference, resolves):
+    page = tmp_path / "docs/page.md"
+    page.parent.mkdir()
+    page.write_text("# A b\n")
+    assert manual.broken_references(f"See {reference}.", [page]) == ([] if resolves else [reference])
