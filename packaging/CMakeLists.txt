@@ -50,6 +50,7 @@ install(CODE "
   set(KEEL_DOCDIR \"${CMAKE_INSTALL_DOCDIR}\")
   set(KEEL_SYSCONFDIR \"${CMAKE_INSTALL_SYSCONFDIR}\")" ALL_COMPONENTS)
 install(SCRIPT install_service.cmake)
+install(SCRIPT install_manual.cmake)
 
 # A component of its own, so that the server's package does not depend on libcurl.
 if(TARGET keel-backup)

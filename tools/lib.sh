@@ -89,6 +89,7 @@ WISHED_NEEDS=(
     "python3-django-redis (namespaces) | has_python django_redis        | python3-django-redis"
     "sqlite3 (keel-store)      | has_program sqlite3                    | sqlite3"
 )
+MKDOCS_NEED="mkdocs (the manual as a site) | has_program mkdocs | mkdocs"
 # The same for tools/check. Another clang-tidy is installed only where apt lacks version 22.
 CHECK_NEEDS=(
     "clang-format              | has_program clang-format               | clang-format"
@@ -99,6 +100,7 @@ CHECK_NEEDS=(
     "python3-pytest (its types) | has_python pytest                     | python3-pytest"
     "shellcheck                | has_program shellcheck                 | shellcheck"
     "ESLint                    | has_program eslint                     | eslint"
+    "$MKDOCS_NEED"
 )
 # The same for the builds with AddressSanitizer.
 FUZZER_NEED="clang with libFuzzer | has_fuzzer | clang-16&libclang-rt-16-dev clang-17&libclang-rt-17-dev clang-18&libclang-rt-18-dev clang-15&libclang-rt-15-dev clang-14&libclang-rt-14-dev clang"

@@ -102,3 +102,20 @@ def test_directories_of_one_batch_may_define_the_same_name(project):
 def test_each_other_checker_can_fail(project, file, text, finding):
     project.write(file, text)
     assert finding in project.check(file, status=1)
+
+
+@pytest.mark.parametrize("file, text, finding", [
+    ("docs/page.md", "# Page\n[1](README.md#absent)\n", "links to index.html#absent"),
+    ("docs/page.md", "# Page\n[1](#absent)\n", "links to page.html#absent"),
+    ("docs/page.md", "# Page\n[1](absent.md)\n", "absent.md"),
+    ("docs/page.md", "# Page\n[1](../tools/absent)\n", "tools/absent, which is not in the source tree"),
+    ("docs/unlisted.md", "# Unlisted\n", "unlisted.md is missing from the navigation"),
+])
+def test_a_broken_link_or_an_unlisted_page_fails_the_manual(project, file, text, finding):
+    shutil.copy(ROOT / "mkdocs.yml", project.root)
+    shutil.copytree(ROOT / "tools/manual_site", project.root / "tools/manual_site")
+    project.write("docs/README.md", "# Index\n\n## First part\n\n- [Page](page.md)\n")
+    project.write("docs/page.md", "# Page\n[1](README.md#first-part) [2](#page) [3](../tools/check)\n")
+    project.check("docs/page.md")
+    project.write(file, text)
+    assert finding in project.check(file, status=1)
