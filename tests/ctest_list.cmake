@@ -190,6 +190,9 @@ add_sim(sim.levels.sentinels ${levels_sim} --voters 3 --sentinels 3 --seeds ${op
 add_sim(sim.levels.failover_time ${levels_sim} --voters 3 --seeds ${level_seeds} --rule failover-time)
 list(APPEND sim_tests sim.levels sim.levels.disks sim.levels.one sim.levels.five sim.levels.operators sim.levels.sentinels
                       sim.levels.failover_time)
+# The operator picks a replica whose voter file has no list yet, and it crashes.
+add_sim(sim.levels.one.unsaved_list ${levels_sim} --voters 1 --disks 1 --from 182224 --seeds 1)
+list(APPEND sim_tests sim.levels.one.unsaved_list)
 foreach(rule read-round-trip read-waits-for-write strong-on-disk lease-promise lease-after-restart clock-rate confirmed-echo
              token-history)
   add_sim(sim.without.${rule} ${levels_sim} --voters 3 --seeds 1000 --without ${rule})

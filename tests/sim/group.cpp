@@ -13,6 +13,18 @@
 
 namespace keel::sim {
 
+namespace {
+
+// A promotion removes `replicaof` from the configuration. A server whose voter file has no list is then independent, at
+// the latest after a crash. With one voter it forms another group, whose epochs are unrelated to this one's.
+bool may_form_own_group(const Plan& plan, const SimServer& server) {
+    if (plan.voters != 1) return false;
+    const auto saved = repl::VoterRecord::parse(server.volume().voter_file);
+    return !saved || !saved->voters.any();
+}
+
+}  // namespace
+
 Group::Group(std::uint64_t seed, const Plan& plan, bool is_traced)
     : seed_(seed), plan_(plan), tracing_(is_traced), random_(seed) {
     settings.replication.consistency_voters = plan.voters;
@@ -224,8 +236,7 @@ void Group::operate() {
         trace(fmt::format("{} is told to follow {}", chosen, other));
         return servers_[static_cast<std::size_t>(chosen)]->follow(other);
     }
-    // With one voter, a server that has crashed before it saved the list would form a group of its own.
-    if (plan_.voters == 1 && server(chosen).alive() && !server(chosen).node().voters().has_list()) return;
+    if (may_form_own_group(plan_, server(chosen))) return;
     ++figures_.promotions;
     trace(fmt::format("{} is promoted", chosen));
     servers_[static_cast<std::size_t>(chosen)]->lead();
@@ -334,7 +345,8 @@ void Group::settle() {
     end_faults();
     const int primary = pick();
     // Voters and Sentinels find a primary by themselves.
-    const bool is_told = !sentinels_ && (plan_.voters == 0 || random_.below(2) == 0);
+    const bool is_told =
+        !sentinels_ && (plan_.voters == 0 || random_.below(2) == 0) && !may_form_own_group(plan_, server(primary));
     if (is_told) servers_[static_cast<std::size_t>(primary)]->lead();
     for (std::size_t i = 0; i < servers_.size(); ++i) {
         if (is_told && static_cast<int>(i) != primary) servers_[i]->follow(primary);
