@@ -114,7 +114,19 @@ void Group::count_votes() {
     }
     if (is_forced_ || waited_us < common_.times.election_ms * kMsUs) return;
     log_missing_votes();
-    abort_failover("-failover-abort-not-elected");
+    abort_failover("-failover-abort-not-elected", turn_after_election());
+}
+
+// Candidates that have split the votes give up at the same time, and could meet again in the next epoch.
+Group::RetryTurn Group::turn_after_election() const {
+    RetryTurn turn = RetryTurn::any;
+    for (const auto& sentinel : sentinels_) {
+        const std::string& rival = sentinel->leader;
+        if (sentinel->leader_epoch != failover_epoch_ || rival.empty() || rival == common_.id) continue;
+        if (rival < common_.id) return RetryTurn::last;
+        turn = RetryTurn::first;
+    }
+    return turn;
 }
 
 void Group::log_missing_votes() {
@@ -312,14 +324,17 @@ void Group::end_failover(bool timed_out) {
     switch_primary(next);
 }
 
-void Group::abort_failover(const std::string& event) {
+void Group::abort_failover(const std::string& event, RetryTurn turn) {
     constexpr int kMaxDoublings = 4;
     KEEL_CHECK(state_ != State::none && state_ != State::reconf_replicas);
     emit_event(Host::Level::warning, event, *primary_);
     resume_writes(host_, *primary_, clock_.steady_us());
     set_state(State::none);
     const std::uint64_t delay_us = kRetryUs << std::min(failed_attempts_++, kMaxDoublings);
-    next_attempt_us_ = clock_.steady_us() + static_cast<std::int64_t>(delay_us + random_.below(delay_us));
+    std::uint64_t random_us = random_.below(delay_us);
+    if (turn == RetryTurn::first) random_us /= 3;
+    if (turn == RetryTurn::last) random_us = delay_us - random_us / 3;
+    next_attempt_us_ = clock_.steady_us() + static_cast<std::int64_t>(delay_us + random_us);
 }
 
 }  // namespace keel::sentinel

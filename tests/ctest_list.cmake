@@ -131,6 +131,10 @@ list(APPEND sim_tests sim.skipped_epoch)
 add_sim(sim.sentinels.reused_address
              $<TARGET_FILE:keel_sim> --operators 1 --sentinels 3 --voters 3 --steps 600 --from 819 --seeds 1)
 list(APPEND sim_tests sim.sentinels.reused_address)
+# Two Sentinels split the votes while the third is down, and draw almost the same delays.
+add_sim(sim.sentinels.split_vote
+             $<TARGET_FILE:keel_sim> --operators 1 --sentinels 3 --voters 3 --steps 600 --from 416396 --seeds 1)
+list(APPEND sim_tests sim.sentinels.split_vote)
 # A primary that refuses new connections has the newest data, and its vote always arrives first.
 set(unreachable_voter $<TARGET_FILE:keel_sim> --voters 3 --steps 1500 --fault any --from 4934 --seeds 1)
 add_sim(sim.voters.unreachable ${unreachable_voter})
