@@ -285,6 +285,9 @@ add_sim(sim.cluster.atomic.replaced_target ${atomic_sim} --single 1 --from 653 -
 # A replaced target receives the grant after its successor has aborted the import and left the shard.
 add_sim(sim.cluster.atomic.late_grant ${atomic_sim} --single 1 --from 1354 --seeds 1)
 list(APPEND sim_tests sim.cluster.atomic.replaced_target sim.cluster.atomic.late_grant)
+# A delayed heartbeat makes the source take a promoted target for a replica of its failed predecessor.
+add_sim(sim.cluster.atomic.promoted_target ${atomic_sim} --single 1 --from 312392 --seeds 1)
+list(APPEND sim_tests sim.cluster.atomic.promoted_target)
 set(from_handover-acks --from 9)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_sim(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}

@@ -137,9 +137,13 @@ bool SlotExport::may_hand_over() const {
 bool SlotExport::is_target_gone() const {
     if (summary_.kind == PeerKind::other) return now() - paused_us_ > 2 * cx_.handover_timeout_us();
     const Node* const target = cx_.handover.primary_of(summary_.peer);
-    if (target == nullptr) return summary_.kind != PeerKind::voters;
-    if (in_one_shard(*target, cx_.self())) return true;
-    if (!target->is_fail || summary_.kind == PeerKind::voters) return false;
+    if (target != nullptr && in_one_shard(*target, cx_.self())) return true;
+    if (summary_.kind == PeerKind::voters || (target != nullptr && !target->is_fail)) return false;
+    // The node table can show a promoted peer as a replica of its failed predecessor, until its next heartbeat arrives.
+    const Node* const peer = cx_.node.nodes().find(summary_.peer);
+    if (peer != nullptr && !peer->is_fail && now() - paused_us_ <= cx_.handover.context().election_timeout_us())
+        return false;
+    if (target == nullptr) return true;
     const bool expects_successor = target->slot_count > 0 && target->has_failover_candidate();
     return !expects_successor || now() - target->fail_us > cx_.handover.context().election_timeout_us();
 }
