@@ -288,6 +288,9 @@ list(APPEND sim_tests sim.cluster.atomic.replaced_target sim.cluster.atomic.late
 # A delayed heartbeat makes the source take a promoted target for a replica of its failed predecessor.
 add_sim(sim.cluster.atomic.promoted_target ${atomic_sim} --single 1 --from 312392 --seeds 1)
 list(APPEND sim_tests sim.cluster.atomic.promoted_target)
+# A target restarts without its data and is told of the rollback, while its replica still has the commit.
+add_sim(sim.cluster.atomic.emptied_target ${atomic_sim} --queries 1 --single 1 --from 779116 --seeds 1)
+list(APPEND sim_tests sim.cluster.atomic.emptied_target)
 set(from_handover-acks --from 9)
 foreach(rule handover-acks replicated-ledger slot-fence)
   add_sim(sim.cluster.without.${rule} ${atomic_sim} --voters 1 --replicas 2 --seeds 2000 --without ${rule}

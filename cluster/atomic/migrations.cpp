@@ -159,10 +159,12 @@ bool AtomicMigrations::answer(Question& question) {
     Bytes text;
     if (SlotImport* const job = find_import(request.name)) {
         text = job->resolve(request.outcome, request.epoch);
+    } else if (!cx_.may_take_epoch()) {
+        return false;  // this node may have lost its ledger or been replaced, and a successor may have the record
     } else if (request.outcome != SyncRequest::Outcome::commit) {
         if (!question.barrier) question.barrier.emplace();
         if (question.barrier->poll(cx_)) text = "OK";  // a successor would otherwise keep the record
-    } else if (cx_.host.can_write() && cx_.may_take_epoch()) {
+    } else {
         if (!question.barrier) {
             cx_.host.append_record(
                 MigrationRecord{request.name, Step::finished, request.node, {}, request.slots}.text());
