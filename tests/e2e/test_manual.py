@@ -125,11 +125,11 @@ def test_the_index_lists_every_page():
     assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md")} - listed == {"README.md"}
 
 
-@pytest.mark.parametrize("page", ["troubleshooting.md", "active-active.md"])
+@pytest.mark.parametrize("page", ["guides/troubleshooting.md", "reference/active-active-details.md"])
 def test_troubleshooting_quotes_messages_that_exist(page):
     sources = "".join(file.read_text() for name in SOURCE_DIRECTORIES for file in (ROOT / name).rglob("*") if file.suffix in (".cpp", ".h"))
     sources = re.sub(r'"\s+"', "", sources)  # joins adjacent string literals
-    first_cells = re.findall(r"^\| (`.*?) \|", (DOCS / "guides" / page).read_text(), re.M)
+    first_cells = re.findall(r"^\| (`.*?) \|", (DOCS / page).read_text(), re.M)
     fragments = [part.strip() for quoted in re.findall(r"`(.*?)`", " ".join(first_cells)) for part in quoted.split("...")]
     assert fragments
     assert [fragment for fragment in fragments if fragment not in sources] == []

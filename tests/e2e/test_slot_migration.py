@@ -260,7 +260,7 @@ def test_the_source_authenticates_as_for_replication(start):
 
 
 def test_the_guides_user_may_send_all_that_the_source_replicates(start):
-    rules = re.search(r"That user needs `(.*?)`", pathlib.Path(ROOT, "docs/guides/slot-migration.md").read_text())[1].split()
+    rules = re.search(r"That user needs\s+`(.*?)`", pathlib.Path(ROOT, "docs/guides/keel-cluster.md").read_text())[1].split()
     sources = (path.read_text() for path in pathlib.Path(ROOT, "datatypes").rglob("*.cpp"))
     replicated_reads = [name for text in sources for name in re.findall(r'\.name = "([^"]+)",(?:(?!\.name =).)*may_replicate', text, re.S)]
     assert replicated_reads and all("+" + name in rules for name in replicated_reads)
