@@ -132,7 +132,7 @@ def test_the_backup_has_valid_objects_and_its_files_and_user(models):
             mount["mountPath"] for mount in container["volumeMounts"]}
     script = (DIRECTORY / "common/functions.sh").read_text()
     assert f"\nuser {container['command'][-1]} on " in script
-    assert re.search("BACKUP_RULES='(.*)'", script)[1] + "\n" in Path(ROOT, "docs/guides/continuous-backup.md").read_text()
+    assert re.search("BACKUP_RULES='(.*)'", script)[1] + "\n" in Path(ROOT, "docs/guides/backup.md").read_text()
 
 
 def test_both_can_be_installed_in_one_namespace():

@@ -85,8 +85,10 @@ def test_it_stays_with_the_primary_when_a_replica_is_detached(start, archive):
 @keel.plain_only
 @keel.both_snapshot_methods
 def test_tls_ipv6_io_threads_and_the_permissions_of_the_guide(private_network, start, archive):
-    with open(os.path.join(keel.ROOT, "docs/guides/continuous-backup.md")) as page:
+    with open(os.path.join(keel.ROOT, "docs/guides/backup.md")) as page:
         guide = page.read()
+    with open(os.path.join(keel.ROOT, "docs/reference/keel-backup.md")) as page:
+        guide += page.read()
     authority = certificates.Authority()
     authority.issue("server")
     certificate, key = authority.issue("client")

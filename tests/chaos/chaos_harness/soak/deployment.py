@@ -34,7 +34,7 @@ USERS = {prefix: f"~{prefix}:* {APPLICATION}" for prefix in PREFIXES} | {
     "replica": "+psync +replconf +ping +replconf|keel-voter +cluster|syncslots +select +eval +@write +pfcount ~* +shardlink",
     # keel-cluster.md
     "operator": "+cluster +info +ping +hotkeys +memory|usage %R~* +config|get +function",
-    # continuous-backup.md
+    # backup.md
     "backup": "+psync +replconf +info +time +select +cluster|nodes +cluster|info +cluster|getslotmigrations +cluster|countkeysinslot",
     "restore": "+info +select +restore +function|load +ft.create +ft.aliasadd +ft.synupdate +ft.dictadd ~*",
     # backing-stores.md
@@ -46,7 +46,7 @@ SERVER_SETTINGS = ["appendonly yes", "maxmemory 24mb", "tier-mode disk", "tier-m
                    "user default off", *(f"user {name} on >{config.PASSWORD} {rules}" for name, rules in USERS.items())]
 CLUSTER_SETTINGS = [
     "cluster-enabled yes", "tls-cluster yes", "consistency-voters 3", "masteruser replica", f"masterauth {config.PASSWORD}",
-    "repl-backlog-size 16mb",  # a minute of writes, as continuous-backup.md requires
+    "repl-backlog-size 16mb",  # a minute of writes, as backup.md requires
     "namespace cache cache: maxmemory 8mb policy allkeys-lru",
     "namespace orders order: consistency strong ordered yes feed changes feed-group billing feed-values 4kb",
     *(f"namespace {prefix} {prefix}: consistency quorum" for prefix in ("image", "sess", "bull", "user", "page")),
