@@ -106,7 +106,8 @@ class AggregateQuery final : public ParsedQuery {
     // Returns 0 after an error.
     Cursors::Id open_cursor(Execution& execution, const Cursors::State& state) const {
         const std::int64_t expires_us = pause_cursor(*state, execution.clock());
-        const Status room = cursors_.check_room(execution.index(), state->memory(), maxmemory_);
+        const Status room =
+            cursors_.check_room(execution.index(), state->memory(), maxmemory_, keyspace_.pool.size_bytes);
         if (!room) execution.fail(room.error());
         return room ? cursors_.open(execution.index(), user_, state, state->memory(), expires_us) : 0;
     }

@@ -5,6 +5,10 @@
 
 namespace keel::search {
 
+namespace {
+std::size_t alias_bytes(Bytes alias) { return map_node_size<Catalog::Indexes>() + string_allocation_size(alias); }
+}  // namespace
+
 Catalog::Catalog(Keyspace& keyspace, LazyFree& lazy_free)
     : dictionaries(lazy_free), keyspace_(keyspace), lazy_free_(lazy_free) {
     keyspace_.search = this;
@@ -62,6 +66,13 @@ MemoryState Catalog::memory_for(const Index& index) const {
     return state == MemoryState::exhausted && index.is_scan_replayed_ ? MemoryState::available : state;
 }
 
+// The margin lets writers of a full cache continue during a short query, which freezes its index.
+bool Catalog::delays_writers(std::uint64_t free_bytes, std::uint64_t maxmemory) const {
+    constexpr std::uint64_t kMinMarginBytes = std::uint64_t{1} << 20;
+    constexpr std::uint64_t kMarginDivisor = 16;
+    return max_backlog_growth_ > free_bytes + std::max(kMinMarginBytes, maxmemory / kMarginDivisor);
+}
+
 // ---- Definitions
 
 // Each database is observed under the prefix that its indexes have in common.
@@ -89,6 +100,7 @@ std::shared_ptr<Index> Catalog::create(const Database& db, Definition definition
     update_filters();
     if (scans) index->start_scan();
     busy_.insert(index.get());
+    count_bytes(*index);
     on_create();
     return index;
 }
@@ -97,7 +109,7 @@ void Catalog::drop(Index& index) {
     const Database* const db = &index.db();
     DatabaseIndexes& group = groups_.at(db);
     index.drop();
-    count_garbage(index);
+    count_bytes(index);
     cursors.close_all(index);
     busy_.erase(&index);
     for (const Bytes prefix : index.prefixes()) {
@@ -105,7 +117,10 @@ void Catalog::drop(Index& index) {
                                            [&index](const auto& one) { return one.second == &index; }));
         if (--group.prefix_lengths[prefix.size()] == 0) group.prefix_lengths.erase(prefix.size());
     }
-    std::erase_if(group.aliases, [&index](const auto& alias) { return alias.second.get() == &index; });
+    std::erase_if(group.aliases, [&](const auto& alias) {
+        if (alias.second.get() == &index) data_bytes_ -= alias_bytes(alias.first);
+        return alias.second.get() == &index;
+    });
     group.indexes.erase(group.indexes.find(index.definition().name));
     if (group.indexes.empty()) groups_.erase(db);
     has_stale_filters_ = true;  // observers cannot be removed during a report
@@ -114,9 +129,9 @@ void Catalog::drop(Index& index) {
 void Catalog::set_alias(const Database& db, Bytes alias, std::shared_ptr<Index> index) {
     Indexes& names = groups_.at(&db).aliases;
     if (index == nullptr)
-        names.erase(std::string{alias});
-    else
-        names[std::string{alias}] = std::move(index);
+        data_bytes_ -= names.erase(std::string{alias}) * alias_bytes(alias);
+    else if (names.insert_or_assign(std::string{alias}, std::move(index)).second)
+        data_bytes_ += alias_bytes(alias);
 }
 
 // ---- Changes of keys
@@ -161,13 +176,19 @@ void Catalog::on_reset(const Database& db) {
 
 // ---- Background work
 
-void Catalog::count_garbage(Index& index) {
-    const std::size_t bytes = index.is_dropped() ? 0 : index.garbage_bytes();
-    garbage_bytes_ += bytes - std::exchange(index.reported_garbage_, bytes);
+void Catalog::count_bytes(Index& index) {
+    const auto update = [&index](std::size_t& total, std::size_t& reported, std::size_t bytes) {
+        if (index.is_dropped()) bytes = 0;
+        total += bytes - std::exchange(reported, bytes);
+    };
+    const std::size_t garbage = index.garbage_bytes();
+    update(garbage_bytes_, index.reported_garbage_, garbage);
+    update(data_bytes_, index.reported_data_bytes_, std::max(index.memory(), garbage) - garbage);
+    update(max_backlog_growth_, index.reported_growth_, index.max_backlog_growth());
 }
 
 void Catalog::schedule(Index& index) {
-    count_garbage(index);
+    count_bytes(index);
     if (index.has_work() && !index.is_dropped()) busy_.insert(&index);
 }
 
@@ -178,7 +199,7 @@ Progress Catalog::step() {
         const auto next = busy_.upper_bound(last_stepped_);
         last_stepped_ = next == busy_.end() ? *busy_.begin() : *next;
         const Progress progress = last_stepped_->step(memory_for(*last_stepped_) == MemoryState::available);
-        count_garbage(*last_stepped_);
+        count_bytes(*last_stepped_);
         if (progress == Progress::working) return progress;
         if (progress == Progress::idle) busy_.erase(last_stepped_);
     }

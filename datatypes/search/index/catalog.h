@@ -65,6 +65,12 @@ class Catalog final : private KeyObserver {
     [[nodiscard]] LazyFree& lazy_free() const { return lazy_free_; }
     // The garbage of all indexes. Like the allocator's free memory, it must not cause evictions.
     [[nodiscard]] std::size_t uncounted_bytes() const { return garbage_bytes_; }
+    // What counts for maxmemory: the indexes without their garbage, the aliases and the dictionaries. It is cached.
+    [[nodiscard]] std::size_t data_bytes() const { return data_bytes_ + dictionaries.memory(); }
+    // Whether any write has yet to reach its index.
+    [[nodiscard]] bool has_backlog() const { return max_backlog_growth_ != 0; }
+    // Whether writes must wait, because the backlogs could exceed `maxmemory` by much. step() ends the wait.
+    [[nodiscard]] bool delays_writers(std::uint64_t free_bytes, std::uint64_t maxmemory) const;
     // A scan that the AOF or the primary has started may exceed maxmemory, like an index in a snapshot.
     [[nodiscard]] MemoryState memory_for(const Index& index) const;
 
@@ -107,7 +113,7 @@ class Catalog final : private KeyObserver {
     template <typename Visit>
     void each_index_of(const Database& db, Bytes key, Visit visit);
     void update_filters();
-    void count_garbage(Index& index);
+    void count_bytes(Index& index);
 
     Keyspace& keyspace_;
     LazyFree& lazy_free_;
@@ -116,6 +122,8 @@ class Catalog final : private KeyObserver {
     std::set<Index*> busy_;
     Index* last_stepped_ = nullptr;  // only compared
     std::size_t garbage_bytes_ = 0;
+    std::size_t data_bytes_ = 0;
+    std::size_t max_backlog_growth_ = 0;
     std::size_t unreported_keys_ = 0;
     bool has_stale_filters_ = false;
 };

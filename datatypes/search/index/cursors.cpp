@@ -17,6 +17,9 @@ constexpr ErrorText kTooManyCursors{"Too many cursors allocated for index: the l
 constexpr ErrorText kCursorsTooLarge{
     "ERR Cursors would hold more than a quarter of 'maxmemory' or 1 GB. Close others, or sort or group fewer rows. "
     "In a cluster, a cursor holds all its rows"};
+constexpr ErrorText kCursorsFillPool{
+    "ERR Cursors would hold more than half of the memory that 'memory-limit' leaves beside the data. Close others, or "
+    "sort or group fewer rows"};
 
 // Random, so that an id from before a restart or a failover is not found. Lua and 32-bit clients can hold it.
 Cursors::Id draw_cursor_id() {
@@ -48,11 +51,13 @@ Cursors::Usage Cursors::usage(const Index& index) const {
     return sum;
 }
 
-Status Cursors::check_room(const Index& index, std::size_t bytes, std::uint64_t maxmemory) const {
+Status Cursors::check_room(const Index& index, std::size_t bytes, std::uint64_t maxmemory,
+                           std::uint64_t pool_bytes) const {
     constexpr std::uint64_t kMaxBytes = std::uint64_t{1} << 30;
     const Usage used = usage(index);
     if (used.index_count == kMaxCursorsPerIndex) return kTooManyCursors;
     if (used.bytes + bytes > (maxmemory == 0 ? kMaxBytes : std::min(kMaxBytes, maxmemory / 4))) return kCursorsTooLarge;
+    if (used.bytes + bytes > pool_bytes / 2) return kCursorsFillPool;
     return {};
 }
 
@@ -97,6 +102,24 @@ Status Cursors::close(const Index& index, Id id, Bytes user) {
     if (cursor == nullptr || cursor->user != user) return kCursorNotFound;
     tables_[&index].erase(id);
     return {};
+}
+
+std::size_t Cursors::close_largest_idle(std::size_t bytes) {
+    constexpr std::size_t kMinBytes = std::size_t{64} * 1024;
+    std::vector<Cursor*> idle;
+    for (auto& [index, table] : tables_) {
+        for (auto& [id, cursor] : table) {
+            if (cursor.idle_state != nullptr && cursor.bytes >= kMinBytes) idle.push_back(&cursor);
+        }
+    }
+    std::ranges::sort(idle, std::greater{}, &Cursor::bytes);
+    std::size_t closed_bytes = 0;
+    for (Cursor* const cursor : idle) {
+        if (closed_bytes >= bytes) break;
+        closed_bytes += cursor->bytes;
+        cursor->idle_state.reset();
+    }
+    return closed_bytes;
 }
 
 void Cursors::close_expired(std::int64_t now_us) {

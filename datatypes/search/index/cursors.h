@@ -48,7 +48,8 @@ class Cursors {
     // Of all indexes, except for `index_count`.
     [[nodiscard]] Usage usage(const Index& index) const;
     // Whether a cursor of `bytes` may be opened. `maxmemory` is 0 if there is none.
-    Status check_room(const Index& index, std::size_t bytes, std::uint64_t maxmemory) const;
+    Status check_room(const Index& index, std::size_t bytes, std::uint64_t maxmemory,
+                      std::uint64_t pool_bytes = UINT64_MAX) const;
     Id open(const Index& index, Bytes user, const State& state, std::size_t bytes, std::int64_t expires_us);
     Result<State> take(const Index& index, Id id, Bytes user, LossFlag is_page_lost);
     // Does nothing if the cursor was closed meanwhile.
@@ -56,6 +57,9 @@ class Cursors {
     Status close(const Index& index, Id id, Bytes user);
     void close_all(const Index& index) { tables_.erase(&index); }
     void close_expired(std::int64_t now_us);
+    // Closes idle cursors, the largest first, until they have held `bytes`. Returns what they held, most of which is
+    // freed in the background. Small cursors stay open.
+    std::size_t close_largest_idle(std::size_t bytes);
 
     // The name of the ACL user of a request.
     std::function<Bytes(const Context&)> user_of = [](const Context&) { return Bytes{}; };

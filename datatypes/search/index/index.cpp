@@ -22,6 +22,25 @@ constexpr UnixMs kRecentQueryMs = 1000;
 // Beyond it, each write also does a step of the backlog.
 constexpr std::size_t kLongBacklog = 1024;
 constexpr std::size_t kMaxIndexLoads = 32;
+constexpr std::size_t kBacklogBytesPerKey = 64;
+
+// With the structures of an index that has no documents.
+std::size_t definition_bytes_of(const Definition& definition) {
+    constexpr std::size_t kIndexBytes = 5000;
+    constexpr std::size_t kFieldBytes = 300;
+    constexpr std::size_t kTagFieldBytes = 1000;
+    constexpr std::size_t kVectorFieldBytes = 2000;
+    std::size_t bytes = kIndexBytes;
+    for (const Field& field : definition.fields) {
+        bytes += kFieldBytes + (field.type == FieldType::vector ? kVectorFieldBytes : 0);
+        if (field.type == FieldType::tag || (field.type == FieldType::text && field.is_sortable))
+            bytes += kTagFieldBytes;
+    }
+    for (const std::string& argument : definition.to_arguments()) bytes += 2 * string_allocation_size(argument);
+    return bytes;
+}
+
+std::size_t value_bytes_of(const Entry* entry) { return entry == nullptr ? 0 : estimated_bytes(entry->value()); }
 
 std::vector<std::string> disjoint_prefixes(std::vector<std::string> all) {
     std::ranges::sort(all);
@@ -48,6 +67,7 @@ Index::Index(Keyspace& keyspace, const Database& db, LazyFree& lazy_free, Defini
       lazy_free_(lazy_free),
       schema_(std::make_shared<const Schema>(std::move(definition))),
       prefixes_(disjoint_prefixes(schema_->definition().prefixes)),
+      definition_bytes_(definition_bytes_of(schema_->definition())),
       contents_(std::make_unique<Contents>(schema_, synonyms_, lazy_free)) {
     KEEL_DCHECK(survives_a_snapshot(schema_->definition()));  // invariants 1 and 2 of Definition
 }
@@ -75,8 +95,17 @@ std::size_t Index::pending_vectors() const {
     return count;
 }
 
+std::size_t Index::memory() const {
+    return definition_bytes_ + synonym_bytes_ + contents_->memory() + backlog_.size() * kBacklogBytesPerKey;
+}
+
+// A short word or tag that no other document has takes about 64 bytes.
+std::size_t Index::max_backlog_growth() const {
+    constexpr std::size_t kMaxBytesPerValueByte = 16;
+    return kMaxBytesPerValueByte * (backlog_value_bytes_ + (job_ != nullptr ? job_->value_bytes : 0));
+}
+
 std::size_t Index::garbage_bytes() const {
-    constexpr std::size_t kBacklogBytesPerKey = 64;
     const std::size_t removals = std::min({deferred_removals_, pending_keys(), contents_->size()});
     const std::size_t unused = contents_->unused_bytes();
     std::size_t bytes = unused + backlog_.size() * kBacklogBytesPerKey;
@@ -106,6 +135,7 @@ bool Index::is_current() const {
 void Index::start_scan() {
     scan_cursor_ = db_.size() == 0 ? std::nullopt : std::optional<std::uint64_t>{0};
     scanned_keys_ = 0;
+    large_scanned_keys_.clear();
     has_only_new_keys_ = false;
     is_scan_replayed_ = keyspace_.due_keys == DueKeys::show;
 }
@@ -140,6 +170,7 @@ void Index::extend(Definition definition, bool scans) {
     finish_job();
     const std::size_t text_fields = schema_->text_fields().size();
     schema_ = std::make_shared<const Schema>(std::move(definition));
+    definition_bytes_ = definition_bytes_of(schema_->definition());
     contents_->extend(schema_);
     if (scans || (text_fields != 0 && schema_->text_fields().size() != text_fields)) start_scan();
 }
@@ -150,7 +181,11 @@ void Index::add_synonyms(Bytes group, std::span<const Bytes> words, bool scans) 
     std::string scratch;
     for (const Bytes word : words) {
         std::vector<std::string>& groups = synonyms_[std::string{fold_case(word, scratch)}];
-        if (std::ranges::find(groups, group) == groups.end()) groups.emplace_back(group);
+        if (std::ranges::find(groups, group) != groups.end()) continue;
+        if (groups.empty()) synonym_bytes_ += map_node_size<Synonyms>() + string_allocation_size(word);
+        synonym_bytes_ -= vector_allocation_size(groups);
+        groups.emplace_back(group);
+        synonym_bytes_ += vector_allocation_size(groups) + string_allocation_size(group);
     }
     contents_->invalidate_text();
     if (scans) start_scan();
@@ -180,25 +215,38 @@ void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
     if (!changing_skipped_keys_.empty() && changing_skipped_keys_.erase(hash_key(key)) != 0 && entry != nullptr)
         has_only_new_keys_ = false;
     if (entry == nullptr && !contents_->keys().find(key)) {
-        backlog_.erase(key);
+        remove_from_backlog(key);
         return;
     }
     if (entry != nullptr) last_used_ms = keyspace_.now();
     const bool is_outrun = postponed_jobs_ > kMaxPostponedJobs && keyspace_.now() - awaited_ms_ < kRecentQueryMs;
     if (awaited_steps_ > kMaxAwaitedSteps || (is_outrun && urgency == Urgency::now_if_small)) urgency = Urgency::now;
     if (is_frozen() || urgency == Urgency::later || (urgency != Urgency::now && entry != nullptr && entry->is_cold())) {
-        defer(key);
+        defer(key, value_bytes_of(entry));
         if (entry == nullptr) ++deferred_removals_;
         return;
     }
-    if (!backlog_.empty()) backlog_.erase(key);
+    if (!backlog_.empty()) remove_from_backlog(key);
     apply(key, entry, urgency);
     if (backlog_.size() > kLongBacklog && job_ == nullptr && loading_.empty()) apply_from_backlog();
 }
 
-void Index::postpone_job(Bytes key) {
+void Index::defer(Bytes key, std::size_t value_bytes) {
+    std::size_t& counted = backlog_.try_emplace(std::string{key}).first->second;
+    backlog_value_bytes_ += std::max(counted, value_bytes) - counted;
+    counted = std::max(counted, value_bytes);
+}
+
+void Index::remove_from_backlog(Bytes key) {
+    const auto found = backlog_.find(key);
+    if (found == backlog_.end()) return;
+    backlog_value_bytes_ -= found->second;
+    backlog_.erase(found);
+}
+
+void Index::postpone_job(Bytes key, const Entry* entry) {
     ++postponed_jobs_;
-    defer(key);
+    defer(key, value_bytes_of(entry));
 }
 
 // Sets record_ from the value of a key that has not expired.
@@ -218,7 +266,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     KEEL_DCHECK(!is_frozen());  // invariant 2
     if (urgency == Urgency::now && job_ != nullptr && contents_->keys().name(job_->doc) == key) finish_job();
     DocId doc = contents_->keys().find(key).value_or(kNoDoc);
-    if (job_ != nullptr && job_->doc == doc) return postpone_job(key);
+    if (job_ != nullptr && job_->doc == doc) return postpone_job(key, entry);
     if (doc != kNoDoc) contents_->prefetch(doc);
     const bool is_live = entry != nullptr && !entry->due(keyspace_.now());
     const Result<cold::LoadedValue> value =
@@ -234,7 +282,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     if (doc == kNoDoc && !record_.is_live && record_.valid_until == kNoDeadline) return;
 
     const bool is_sliced = contents_->compare(doc, record_) > kMaxInlineWork && urgency != Urgency::now;
-    if (is_sliced && job_ != nullptr) return postpone_job(key);
+    if (is_sliced && job_ != nullptr) return postpone_job(key, entry);
     if (doc == kNoDoc) {
         doc = contents_->add_key(key);
     } else {
@@ -242,7 +290,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     }
     if (!is_sliced) return contents_->apply(doc, record_).finish();
     KEEL_DCHECK(job_ == nullptr);  // invariant 1: no document stays half applied
-    job_ = std::make_unique<Job>(Job{doc, std::exchange(record_, {})});
+    job_ = std::make_unique<Job>(Job{doc, std::exchange(record_, {}), value_bytes_of(entry)});
     for (FieldValues& values : job_->record.fields) values.detach();
     job_->steps = contents_->apply(doc, job_->record);
 }
@@ -250,7 +298,9 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
 // ---- Catching up
 
 void Index::apply_from_backlog() {
-    std::string key = std::move(backlog_.extract(backlog_.begin()).value());
+    auto first = backlog_.extract(backlog_.begin());
+    backlog_value_bytes_ -= first.mapped();
+    std::string key = std::move(first.key());
     const Entry* const entry = find_entry(key);
     if (std::shared_ptr<const KeyLoad> load = start_load(keyspace_, entry))
         loading_.push_back({std::move(key), std::move(load)});
@@ -260,13 +310,21 @@ void Index::apply_from_backlog() {
 
 void Index::scan_some() {
     constexpr int kMaxBuckets = 16;
-    for (int i = 0; i < kMaxBuckets && is_scanning() && backlog_.empty(); ++i) {
+    constexpr std::size_t kLargeValueBytes = 4096;
+    for (int i = 0; i < kMaxBuckets && scan_cursor_ && backlog_.empty() && large_scanned_keys_.empty(); ++i) {
         scan_cursor_ = db_.scan(KeyScope::stored, *scan_cursor_, [this](const Entry& entry) {
             ++scanned_keys_;
-            if (covers(entry)) defer(entry.key());
+            if (!covers(entry)) return;
+            if (value_bytes_of(&entry) < kLargeValueBytes)
+                defer(entry.key());
+            else
+                large_scanned_keys_.emplace_back(entry.key());
         });
         if (scan_cursor_ == 0U) scan_cursor_.reset();
     }
+    if (large_scanned_keys_.empty()) return;
+    defer(large_scanned_keys_.back());
+    large_scanned_keys_.pop_back();
 }
 
 Progress Index::advance(bool may_scan, bool blocks) {

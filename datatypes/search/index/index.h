@@ -9,10 +9,11 @@
 // Invariants:
 //   1. While is_current(), the contents equal a scan of the live keys. Only then may a Reader begin.
 //   2. While a reader keeps the index frozen, its contents do not change, except that vectors are linked.
-//   3. A write never waits for a reader.
+//   3. A write never waits for a reader, unless the backlog may not fit in maxmemory (Catalog::delays_writers()).
 //   4. Readers are notified before a key or its document changes.
 #pragma once
 
+#include <absl/container/btree_map.h>
 #include <absl/container/btree_set.h>
 
 #include <deque>
@@ -57,7 +58,7 @@ class Index {
     [[nodiscard]] bool covers(const Entry& entry) const;
 
     [[nodiscard]] bool is_dropped() const { return is_dropped_; }
-    [[nodiscard]] bool is_scanning() const { return scan_cursor_.has_value(); }
+    [[nodiscard]] bool is_scanning() const { return scan_cursor_.has_value() || !large_scanned_keys_.empty(); }
     // Whether a key that SKIPINITIALSCAN left out, on any shard, may have been indexed since.
     [[nodiscard]] bool may_have_skipped_keys() const {
         return definition().skipped_initial_scan && !has_only_new_keys_;
@@ -66,6 +67,10 @@ class Index {
     [[nodiscard]] double scanned_share() const;
     [[nodiscard]] std::size_t pending_keys() const { return backlog_.size() + loading_.size() + (job_ ? 1 : 0); }
     [[nodiscard]] std::size_t pending_vectors() const;
+    // Of the definition, the synonyms, the contents and the backlog.
+    [[nodiscard]] std::size_t memory() const;
+    // About the most that the writes which it has not applied yet can add to that.
+    [[nodiscard]] std::size_t max_backlog_growth() const;
     // An estimate of what step() will free, and of what only waits to be reused.
     [[nodiscard]] std::size_t garbage_bytes() const;
     [[nodiscard]] bool has_work() const;
@@ -109,6 +114,7 @@ class Index {
     struct Job {
         DocId doc;
         Record record;
+        std::size_t value_bytes;
         Steps steps{};
     };
     struct Load {
@@ -121,8 +127,9 @@ class Index {
     [[nodiscard]] const Entry* find_entry(Bytes key) const;
     void interrupt_readers();
     void finish_job();
-    void defer(Bytes key) { backlog_.emplace(key); }
-    void postpone_job(Bytes key);
+    void defer(Bytes key, std::size_t value_bytes = 0);
+    void remove_from_backlog(Bytes key);
+    void postpone_job(Bytes key, const Entry* entry);
     void extract(const Entry& entry, const ValueRef& value);
     void apply(Bytes key, const Entry* entry, Urgency urgency);
     void apply_from_backlog();
@@ -136,11 +143,17 @@ class Index {
     std::shared_ptr<const Schema> schema_;
     std::vector<std::string> prefixes_;
     Synonyms synonyms_;
+    std::size_t definition_bytes_;
+    std::size_t synonym_bytes_ = 0;
     mutable std::optional<std::uint64_t> digest_;  // a cache
     std::unique_ptr<Contents> contents_;
     Record record_;  // reused
 
-    absl::btree_set<std::string, std::less<>> backlog_;
+    // With the size of the value that was written, or 0 if the key is here for another reason.
+    absl::btree_map<std::string, std::size_t, std::less<>> backlog_;
+    std::size_t backlog_value_bytes_ = 0;  // their sum
+    // They enter the backlog one at a time, so that a scan can pause between them.
+    std::vector<std::string> large_scanned_keys_;
     std::deque<Load> loading_;
     absl::btree_set<std::string> unreadable_;
     Status read_status_;
@@ -150,7 +163,9 @@ class Index {
     std::size_t deferred_removals_ = 0;
     std::size_t postponed_jobs_ = 0;
     UnixMs awaited_ms_ = 0;
-    std::size_t reported_garbage_ = 0;  // to the Catalog
+    std::size_t reported_garbage_ = 0;  // these three to the Catalog
+    std::size_t reported_data_bytes_ = 0;
+    std::size_t reported_growth_ = 0;
     bool is_scan_replayed_ = false;
     std::size_t awaited_steps_ = 0;  // since the index was last current
     UnixMs expired_until_ = 0;       // stored keys or fields were left out as of this time

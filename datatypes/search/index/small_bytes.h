@@ -7,9 +7,11 @@
 #pragma once
 
 #include <array>
+#include <string>
 #include <utility>
 
 #include "protocol/base/bytes.h"
+#include "protocol/base/size_class.h"
 
 namespace keel::search {
 
@@ -40,11 +42,18 @@ class SmallBytes {
         if (bytes_.back() != kAllocated) return {bytes_.data(), static_cast<std::uint8_t>(bytes_.back())};
         return {load<char*>(bytes_.data()), load<std::uint32_t>(bytes_.data() + sizeof(char*))};
     }
-    [[nodiscard]] std::size_t allocated_bytes() const { return bytes_.back() == kAllocated ? view().size() : 0; }
+    [[nodiscard]] std::size_t allocated_bytes() const {
+        return bytes_.back() == kAllocated ? allocation_size(view().size()) : 0;
+    }
 
   private:
     static constexpr char kAllocated = '\xFF';
     std::array<char, 16> bytes_{};
 };
+
+// What a std::string with this text allocates.
+[[nodiscard]] inline std::size_t string_allocation_size(Bytes text) {
+    return text.size() <= std::string{}.capacity() ? 0 : allocation_size(text.size() + 1);
+}
 
 }  // namespace keel::search

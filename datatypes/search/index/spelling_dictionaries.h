@@ -21,9 +21,9 @@ namespace keel::search {
 
 struct WordList {
     absl::btree_set<std::string, std::less<>> words;  // as they were given
-    std::size_t text_bytes = 0;
+    std::size_t bytes = 0;                            // of the words and their share of the tree
 
-    [[nodiscard]] std::size_t memory() const { return text_bytes + words.size() * sizeof(std::string); }
+    [[nodiscard]] std::size_t memory() const { return bytes; }
 };
 
 class SpellingDictionaries {
@@ -33,18 +33,20 @@ class SpellingDictionaries {
     explicit SpellingDictionaries(LazyFree& lazy_free) : lazy_free_(lazy_free) {}
 
     [[nodiscard]] const ByName& all() const { return lists_; }
+    [[nodiscard]] std::size_t memory() const { return bytes_; }
     // Null if there is none. It changes in place, which invalidates its iterators.
     [[nodiscard]] std::shared_ptr<const WordList> find(const Database& db, Bytes name) const;
 
     // These return whether the dictionary has changed.
     bool add(const Database& db, Bytes name, Bytes word);
     bool remove(const Database& db, Bytes name, Bytes word);
-    void drop(const Database& db, Bytes name) { lists_.erase({&db, std::string{name}}); }
+    void drop(const Database& db, Bytes name);
     void drop_all(const Database& db);
 
   private:
     LazyFree& lazy_free_;
     ByName lists_;
+    std::size_t bytes_ = 0;
 };
 
 // In ascending order. The list may change between steps: as with SCAN, each word that stays is visited once.
