@@ -30,6 +30,12 @@ namespace keel {
 // `whole`: the steps write the header too. They may clear their output and start again.
 enum class ReplyKind : std::uint8_t { array, map, set, bulk, whole };
 
+// A command may wait for commands of an earlier role, on any node, but never for one of its own or a later role.
+enum class ReadRole : std::uint8_t { local, nested_coordinator, coordinator };
+
+inline constexpr ErrorText kNoMemoryForRead{
+    "OOM The command needs more memory than is free within 'memory-limit'. Ask for fewer results at a time"};
+
 struct SlicedOutput {
     Reply& reply;                 // for the elements, or the raw bytes of a bulk string; the header is added at the end
     std::size_t length = 0;       // of the aggregate; a map counts pairs, and a bulk string bytes
@@ -38,6 +44,12 @@ struct SlicedOutput {
     bool is_waiting = false;      // set by an interleaved step that could do nothing; it ends the command's slice
     bool is_sleeping = false;     // with is_waiting: it is not polled, but woken by the server
     std::size_t received_bytes = 0;  // the replies of other nodes, which count for the client's limits
+
+    // For the memory budget of all sliced commands (server/request/read_budget.h). While an interleaved command with
+    // `can_restart` is queued, its steps must release their memory, and then only sleep or end.
+    ReadRole role = ReadRole::local;
+    bool can_restart = false;
+    bool is_queued = false;
 
     void append_to_bulk(Bytes bytes) {
         reply.raw(bytes);

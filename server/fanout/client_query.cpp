@@ -19,6 +19,8 @@ namespace keel {
 namespace {
 
 constexpr ErrorText kOutdatedQuery{"TRYAGAIN A definition has changed during the query"};
+constexpr ErrorText kTimeoutInQueue{
+    "TRYAGAIN The command has waited for the memory of other queries until 'cluster-fanout-timeout'"};
 
 // Without a level of the client's own, each shard applies that of the user and of its namespaces. This node's is the minimum.
 std::vector<std::string> consistency_prefix_of(const Context& cx) {
@@ -62,7 +64,10 @@ class ClientQuery final : public Coordinator {
           words_(cx.args.words().begin(), cx.args.words().end()),
           session_(session_of(cx)),
           writes_(cx.command->is(Flag::write)),
-          is_outdated_(std::move(limit.is_outdated)) {}
+          is_outdated_(std::move(limit.is_outdated)) {
+        out.role = service.sessions().has_begun(session_) ? ReadRole::nested_coordinator : ReadRole::coordinator;
+        out.can_restart = cx.command->is(Flag::readonly);
+    }
 
     Steps ask(FanoutRequest request, ShardReplies& replies) override {
         if (request.words.empty()) request.words = words_;
@@ -89,7 +94,14 @@ class ClientQuery final : public Coordinator {
     Reply& reply() override { return out_.reply; }
 
     static Steps run(std::unique_ptr<ClientQuery> query, Shards::Body body) {
-        for (Steps steps = body(*query); steps.step() && query->may_continue();) co_await kEndOfStep;
+        for (Steps steps = body(*query); steps.step() && query->may_continue();) {
+            co_await kEndOfStep;
+            if (!query->out_.is_queued) continue;
+            steps = {};
+            KEEL_AWAIT(query->wait_in_queue());
+            if (query->status_) steps = body(*query);
+        }
+        query->out_.can_restart = false;
         if (!query->status_ && query->is_outdated()) {
             body = nullptr;  // it may hold a dropped index
             for (Steps steps = query->repeat(); steps.step() && query->may_continue();) co_await kEndOfStep;
@@ -102,6 +114,16 @@ class ClientQuery final : public Coordinator {
   private:
     [[nodiscard]] bool has_timed_out() const { return deps_.clock.steady_us() >= requester_.deadline_us; }
     [[nodiscard]] bool is_outdated() const { return is_outdated_ && !has_timed_out() && is_outdated_(); }
+
+    Steps wait_in_queue() {
+        reply().output().clear();
+        out_.received_bytes = 0;
+        while (out_.is_queued && !has_timed_out()) {
+            out_.is_waiting = out_.is_sleeping = true;
+            co_await kEndOfStep;
+        }
+        if (out_.is_queued) fail(requester_.timeout_error != nullptr ? *requester_.timeout_error : kTimeoutInQueue);
+    }
 
     // Sends the command to this node, which checks and parses it again. Repetitions do not nest, as each takes a link.
     Steps repeat() {

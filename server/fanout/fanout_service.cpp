@@ -53,6 +53,8 @@ void FanoutService::update(RoundId id, std::int64_t now_us) {
     if (const std::shared_ptr<Round> round = found->second.round.lock()) {
         const cluster::Fanout& state = round->state();
         if (!state.has_ended()) {
+            constexpr std::size_t kMaxUnreportedBytes = std::size_t{64} * 1024;  // to the budget of sliced commands
+            if (round->reply_bytes() > kMaxUnreportedBytes) deps_.wake_command(found->second.session_id);
             next_tick_us_ = std::min(next_tick_us_, state.next_tick_us(now_us));
             return;
         }

@@ -74,7 +74,7 @@ void Round::on_progress(CallId id) {
     const Bytes reply = call->reply.bytes();
     reply_bytes_ += reply.size() - std::exchange(sent.counted_bytes, reply.size());
     Status fits = requester_.budget ? requester_.budget->check_reply(reply_bytes_) : Status{};
-    if (fits && !call->has_ended) return;
+    if (fits && !call->has_ended) return on_event_();
 
     const std::int64_t now_us = deps_.clock.steady_us();
     if (!fits)

@@ -30,7 +30,7 @@ struct Requester {
 
 class Round final : private cluster::Fanout::Transport {
   public:
-    // `on_event` follows each call that has ended.
+    // `on_event` follows each call that has ended or has received a part of its reply.
     Round(const FanoutDependencies& deps, ShardLinks& links, Requester requester, FanoutRequest request,
           std::function<void()> on_event);
     ~Round();

@@ -54,9 +54,18 @@ void PrecomputationJob::run_slice(SlicePacer& pacer, std::int64_t slice_us) {
 }
 
 bool PrecomputationJob::is_for(const Context& cx, KeyReader find) const {
-    return state_ != State::spoiled && protocol_ == cx.reply().protocol() &&
+    return state_ != State::spoiled && state_ != State::too_large && protocol_ == cx.reply().protocol() &&
            std::ranges::equal(words_, cx.args.words()) &&
            std::ranges::all_of(inputs_, [find](const Input& input) { return input.is_current(find); });
+}
+
+void PrecomputationJob::give_up() {
+    static_cast<void>(release());
+    state_ = State::too_large;
+}
+
+bool PrecomputationJob::has_given_up(const Context& cx) const {
+    return state_ == State::too_large && std::ranges::equal(words_, cx.args.words());
 }
 
 std::shared_ptr<Precomputation> PrecomputationJob::release() {

@@ -23,7 +23,7 @@ namespace keel {
 
 class PrecomputationJob {
   public:
-    enum class State : std::uint8_t { running, done, spoiled };
+    enum class State : std::uint8_t { running, done, spoiled, too_large };
 
     // `cx` is that of the plan.
     PrecomputationJob(Context& cx, const PrecomputationInputs& inputs, std::unique_ptr<Precomputation> computation,
@@ -36,6 +36,10 @@ class PrecomputationJob {
     void run_slice(SlicePacer& pacer, std::int64_t slice_us);
     // Whether it is for this request, and `find` returns the values that it reads.
     [[nodiscard]] bool is_for(const Context& cx, KeyReader find) const;
+    [[nodiscard]] std::uint64_t held_bytes() const { return held_bytes_; }
+    // Frees its memory. Its request must fail.
+    void give_up();
+    [[nodiscard]] bool has_given_up(const Context& cx) const;
     // Ends the job. The result is freed in the background when its last owner drops it.
     [[nodiscard]] std::shared_ptr<Precomputation> release();
     [[nodiscard]] std::uint64_t ticks() const { return ticks_; }

@@ -7,6 +7,7 @@
 #include "conf/settings/observation.h"
 #include "server/core/stream_share.h"
 #include "server/request/precomputation_job.h"
+#include "server/request/read_budget.h"
 #include "server/server.h"
 
 namespace keel {
@@ -114,7 +115,12 @@ Result<Ran> Precomputations::admit(Session& session, const Call& call) {
     Context cx = context_for(session, call, session.db_index);
     if (has_job_for(client_, session, cx)) return Ran::done;
     const bool has_turn = is_known && !client_.job;
+    const bool is_too_large = is_known && client_.job && client_.job->has_given_up(cx);
     if (is_known) clear(client_);
+    if (is_too_large) {
+        session.precomputations = 0;
+        return kNoMemoryForRead;
+    }
     PrecomputationInputs inputs{cx};
     // A command that is short beside the other work of an iteration is not worth a place in the queue.
     const bool is_behind_job = client_.is_running();
@@ -211,6 +217,8 @@ void Precomputations::run_slices() {
 
 void Precomputations::advance(Slot& slot, std::int64_t slice_us) {
     if (slot.is_running()) slot.job->run_slice(slot.pacer, slice_us);
+    // Writers of its inputs wait for it, so it does not pause for memory.
+    if (&slot == &client_ && slot.is_running() && ReadBudget::exceeds_pool(slot.job->held_bytes())) slot.job->give_up();
     if (slot.is_running()) return;
     resume_request(slot);
     if (slot.job && slot.job->state() == PrecomputationJob::State::spoiled) return clear(slot);

@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "protocol/base/memory_meter.h"
 #include "server/core/workers.h"
 #include "server/metrics/cycle_clock.h"
+#include "server/request/read_budget.h"
 #include "server/request/sliced_replies.h"
 #include "server/session/call.h"
 
@@ -91,6 +93,30 @@ class SlicedReplies::Job final : public ValuePin {
         reply_.error(kQueryDelayedVoter);
     }
 
+    // Its next step ends it.
+    void fail(const ErrorText& error) {
+        recall_from_worker();
+        drop_steps();
+        elements.clear();
+        memory_ = {};
+        reply_.error(error);
+    }
+
+    [[nodiscard]] ReadBudget::Usage usage() const {
+        return {.role = output_.role,
+                .bytes = held_bytes_,
+                .received_bytes = output_.received_bytes,
+                .can_restart = output_.can_restart,
+                .is_waiting = output_.is_waiting,
+                .delays_writer = has_waiting_writer};
+    }
+    void set_queued(bool is_queued) { output_.is_queued = is_queued && output_.can_restart; }
+    // For an interleaved command, instead of run_steps().
+    void skip_turn(bool sleeps) {
+        output_.is_waiting = true;
+        output_.is_sleeping = sleeps;
+    }
+
     // Returns false if it has no steps for a worker, or no worker is idle.
     bool assign_to(Workers& workers, const SettingsView& settings) {
         if (output_.worker_steps.has_ended() || output_.avoids_workers) return false;
@@ -140,8 +166,9 @@ class SlicedReplies::Job final : public ValuePin {
     SliceLane* const lane;  // null if it is interleaved
     OutputBuffer elements;
     Call request;
-    std::uint64_t ticks = 0;       // of all its steps
-    std::uint64_t counted_ns = 0;  // the part that the event loop's statistics already have
+    std::optional<ReadBudget::Share> share;  // from its first suspension on
+    std::uint64_t ticks = 0;                 // of all its steps
+    std::uint64_t counted_ns = 0;            // the part that the event loop's statistics already have
     bool has_slept = false;
     bool has_waiting_writer = false;
     bool is_on_voter = false;
@@ -161,6 +188,7 @@ class SlicedReplies::Job final : public ValuePin {
     // Keeps what the steps allocate out of maxmemory. Writers also add to the reply of a scan, between the steps.
     bool run_measured(absl::FunctionRef<bool()> steps) {
         const bool has_more = memory_.measure(steps);
+        if (output_.is_queued) memory_ = {};  // the meter does not see what the background thread frees
         views_state_.retained_bytes -= held_bytes_;
         held_bytes_ = std::max<std::size_t>(memory_.bytes(), elements.memory_bytes());
         views_state_.retained_bytes += held_bytes_;

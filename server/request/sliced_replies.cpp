@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "conf/settings/memory.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/search.h"
 #include "datatypes/keyspace/unfreed_bytes.h"
@@ -30,7 +31,8 @@ SlicedReplies::SlicedReplies(Server& server)
     : server_(server),
       pacer_(server.clock, server.settings.debug.slice_delay_us),
       interleaved_pacer_(server.clock, server.settings.debug.slice_delay_us),
-      workers_(std::make_unique<Workers>([&server] { server.poller.post([] {}); })) {}
+      workers_(std::make_unique<Workers>([&server] { server.poller.post([] {}); })),
+      budget_(std::make_unique<ReadBudget>(server.keyspace, server.lazy_free, server.settings.memory, server.clock)) {}
 
 SlicedReplies::~SlicedReplies() = default;
 
@@ -71,7 +73,10 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
 Status SlicedReplies::interleave(Context& cx, absl::FunctionRef<Steps(SlicedOutput&)> start) {
     auto job = std::make_unique<Job>(session_of(cx), ReplyKind::whole, cx.keyspace.views, nullptr);
     job->begin(cx.db(), nullptr, start);
-    if (!job->run_steps(server_.settings.debug.slice_delay_us == 0 ? kFirstSliceUs : 0)) {
+    bool has_more = job->run_steps(server_.settings.debug.slice_delay_us == 0 ? kFirstSliceUs : 0);
+    // At once, or a burst of commands would hold what each has allocated in its first slice.
+    if (has_more && admit_turn(*job) && job->share->is_queued()) has_more = job->run_steps();
+    if (!has_more) {
         job->write_reply(cx.reply());
         yield(cx);
         return {};
@@ -141,6 +146,7 @@ void SlicedReplies::discard(std::unique_ptr<Job> job) {
 std::unique_ptr<SlicedReplies::Job> SlicedReplies::take_running(Lane& lane) {
     lane.turns.release(false);  // a waiting writer has already paused the lane
     lane.running->session.held_bytes = 0;
+    lane.running->share.reset();
     return std::move(lane.running);
 }
 
@@ -162,11 +168,14 @@ std::unique_ptr<SlicedReplies::Job> SlicedReplies::take(Jobs& jobs, const Jobs::
 std::int64_t SlicedReplies::next_work_us() const {
     if (!has_work_) return kNeverUs;
     if (std::ranges::any_of(lanes_, &SliceLane::has_work, &Lane::turns)) return 0;
-    const bool is_running = std::ranges::any_of(lanes_, [](const Lane& lane) { return lane.running != nullptr; });
+    const bool is_running = std::ranges::any_of(lanes_, [](const Lane& lane) {
+        return lane.running != nullptr && !(lane.running->share && lane.running->share->is_stopped());
+    });
     const bool needs_slice = is_running || !std::ranges::all_of(detached_, &Job::is_on_worker);
     return std::min({needs_slice ? pacer_.next_us() : requeue_us_,
                      interleaved_.empty() ? kNeverUs : interleaved_pacer_.next_us(),
-                     waiting_.empty() ? kNeverUs : poll_us_});
+                     waiting_.empty() ? kNeverUs : poll_us_,
+                     budget_->stopped_count() == 0 ? kNeverUs : server_.clock.steady_us() + kWaitingPollUs});
 }
 
 void SlicedReplies::requeue_postponed() {
@@ -186,8 +195,9 @@ void SlicedReplies::run_slice() {
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);
     continue_detached();
     continue_interleaved();
+    budget_->work([this](std::uint64_t session_id) { wake(session_id); });
     has_work_ = requeue_us_ != kNeverUs || !detached_.empty() || interleaved_count() != 0 ||
-                !std::ranges::all_of(lanes_, &SliceLane::is_free, &Lane::turns);
+                budget_->stopped_count() != 0 || !std::ranges::all_of(lanes_, &SliceLane::is_free, &Lane::turns);
 }
 
 void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
@@ -200,8 +210,21 @@ void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
     requeue_us_ = std::min(requeue_us_, server_.clock.steady_us() + kPostponeUs);
 }
 
+// Returns false if the job must skip its turn.
+bool SlicedReplies::admit_turn(Job& job) {
+    if (!job.share) job.share.emplace(*budget_, job.session.id);
+    const ReadBudget::Usage usage = job.usage();
+    const ReadBudget::Verdict verdict = job.share->ask(usage);
+    const bool is_queued = verdict == ReadBudget::Verdict::queue;
+    job.set_queued(is_queued);
+    if (verdict == ReadBudget::Verdict::fail) job.fail(kNoMemoryForRead);
+    const bool may_run = is_queued ? usage.can_restart : verdict != ReadBudget::Verdict::pause;
+    if (!may_run && job.lane == nullptr) job.skip_turn(is_queued);
+    return may_run;
+}
+
 void SlicedReplies::continue_running(Lane& lane) {
-    if (detach_running(lane)) return;
+    if (detach_running(lane) || !admit_turn(*lane.running)) return;
     if (!lane.running->run_slice(pacer_)) return complete(lane, take_running(lane));
     account_for(*lane.running);
 }
@@ -211,6 +234,7 @@ bool SlicedReplies::detach_running(Lane& lane) {
     if (!lane.running->assign_to(*workers_, server_.settings)) return false;
     ++server_.stats.worker_queries;
     lane.turns.detach();
+    lane.running->share.reset();
     detached_.push_back(std::move(lane.running));
     return true;
 }
@@ -267,8 +291,9 @@ void SlicedReplies::continue_interleaved() {
     };
     bool is_in_turn = false;
     interleaved_pacer_.run([&] {
-        const bool has_more = interleaved_.front()->run_steps();
-        is_in_turn = has_more && !interleaved_.front()->is_waiting();
+        Job& job = *interleaved_.front();
+        const bool has_more = (!is_in_turn && !admit_turn(job)) || job.run_steps();
+        is_in_turn = has_more && !job.is_waiting();
         if (!has_more) {
             send_reply(*take(interleaved_, interleaved_.begin()));
             resume_waiting();  // before a new query can freeze the index again

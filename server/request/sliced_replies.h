@@ -22,6 +22,7 @@
 //   3. A command that was cancelled holds no pin and no scan.
 //   4. Each suspended client has a job here: running, detached, queued, postponed, interleaved, waiting or sleeping.
 //   5. The scratch space and unfinished reply of a command count for the limits of its client, but not for maxmemory.
+//      They also count for the ReadBudget, which a command asks before each of its turns.
 #pragma once
 
 #include <array>
@@ -39,6 +40,7 @@
 
 namespace keel {
 
+class ReadBudget;
 struct Server;
 class Workers;
 
@@ -67,6 +69,7 @@ class SlicedReplies final : public Slicer {
     void wake_waiting() { poll_us_ = 0; }
     void wake(std::uint64_t session_id);
     [[nodiscard]] std::size_t interleaved_count() const { return interleaved_.size() + waiting_.size(); }
+    [[nodiscard]] ReadBudget& budget() const { return *budget_; }
 
     // For Precomputations. The lane gives turns from now until it is free.
     [[nodiscard]] SliceLane& use_value_lane() {
@@ -89,6 +92,7 @@ class SlicedReplies final : public Slicer {
     void run_slice();
     void start(Lane& lane, const std::shared_ptr<Job>& job);
     void requeue_postponed();
+    bool admit_turn(Job& job);
     void continue_running(Lane& lane);
     bool detach_running(Lane& lane);
     void continue_detached();
@@ -107,7 +111,8 @@ class SlicedReplies final : public Slicer {
     Server& server_;
     SlicePacer pacer_;
     SlicePacer interleaved_pacer_;
-    std::unique_ptr<Workers> workers_;  // before the jobs
+    std::unique_ptr<Workers> workers_;  // this and the next before the jobs
+    std::unique_ptr<ReadBudget> budget_;
     std::array<Lane, 2> lanes_;
     std::vector<std::unique_ptr<Job>> detached_;
     Jobs interleaved_;

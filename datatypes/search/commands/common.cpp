@@ -46,8 +46,26 @@ Steps run_in_slices(Execution execution, QueryAttempt attempt, SlicedOutput& out
     for (Steps steps = run_attempts(execution, attempt, out.reply); steps.step();) {
         out.is_waiting = execution.is_waiting();
         co_await kEndOfStep;
+        if (!out.is_queued) continue;
+        steps = run_attempts(execution, attempt, out.reply);
+        execution.abandon();
+        out.reply.output().clear();
+        while (out.is_queued && execution.may_wait()) {
+            out.is_waiting = out.is_sleeping = true;
+            co_await kEndOfStep;
+        }
     }
     if (!execution.status()) out.reply.error(execution.status().error());
+}
+
+// Inside MULTI or a script it can wait neither for its turn nor for memory.
+void run_at_once(Execution& execution, const QueryAttempt& attempt, Reply& reply) {
+    const std::uint64_t bytes_before = malloced_bytes();
+    for (Steps steps = run_attempts(execution, attempt, reply); steps.step();) {
+        const bool is_pool_full = PoolRoom::free_bytes() <= PoolRoom::kMinRequestBytes;
+        if (is_pool_full && malloced_bytes() > bytes_before + PoolRoom::kMinRequestBytes)
+            execution.fail(kNoMemoryForRead);
+    }
 }
 
 Steps attempt_on_shard(Execution& execution, ShardRequest& request, const QueryAttempt& attempt,
@@ -93,6 +111,7 @@ Steps fail_if_absent(Coordinator& coordinator, Error error) {
 
 Steps run_merge(ClusterQuery query, const QueryMerge& merge) {
     Execution& execution = query.execution();
+    execution.abandon();  // a coordinator that was queued calls its body again
     KEEL_AWAIT(execution.run([&](Execution&) { return merge(query); }));
     if (!execution.status()) co_await query.coordinator().fail(execution.status().error());
 }
@@ -169,13 +188,16 @@ Status run_query(Context& cx, std::shared_ptr<Index> index, std::optional<std::i
     }
     Execution::Limits limits = limits_of(cx, timeout_ms);
     limits.has_reader = !reader || *reader != nullptr;
+    const bool is_cursor = reader.has_value();
     Execution execution{*cx.keyspace.search, std::move(index), cx.clock, limits, std::move(reader).value_or(nullptr)};
     if (!limits.blocks) {
-        return cx.slicer->interleave(
-            cx, [&](SlicedOutput& out) { return run_in_slices(std::move(execution), std::move(attempt), out); });
+        return cx.slicer->interleave(cx, [&](SlicedOutput& out) {
+            out.can_restart = !is_cursor;
+            return run_in_slices(std::move(execution), std::move(attempt), out);
+        });
     }
     BoundedReply bounded{cx, RequestBudget::at_ceiling(cx)};
-    run_attempts(execution, attempt, bounded.reply()).finish();
+    run_at_once(execution, attempt, bounded.reply());
     return execution.status() ? bounded.send() : execution.status();
 }
 

@@ -21,6 +21,20 @@ bool Execution::may_continue() {
     return status_.has_value();
 }
 
+void Execution::abandon() {
+    reader_.reset();
+    status_ = {};
+    statistics = nullptr;
+    profile = nullptr;
+    charged_bytes_ = complete_selections = 0;
+    is_uninterrupted_ = is_partial_ = false;
+}
+
+bool Execution::may_wait() {
+    if (may_continue() && is_late_) fail(kQueryTimeout);
+    return status_.has_value();
+}
+
 Steps Execution::wait_for_index() {
     constexpr std::int64_t kMaxBlockingScanUs = 500'000;
     const std::int64_t started_us = clock_.steady_us();
@@ -45,7 +59,7 @@ Steps Execution::wait_for_index() {
 
 Steps Execution::run(Attempt attempt) {
     constexpr int kMaxPausingAttempts = 4;
-    ++catalog_.counters.queries;
+    if (!std::exchange(has_started_, true)) ++catalog_.counters.queries;
     for (int attempts = 0;; ++attempts) {
         const bool needs_reader = reader_ == nullptr && limits_.has_reader;
         if (needs_reader && !index_->is_current()) KEEL_AWAIT(wait_for_index());

@@ -42,6 +42,10 @@ class Execution {
         : catalog_(catalog), index_(std::move(index)), clock_(clock), limits_(limits), reader_(std::move(reader)) {}
 
     Steps run(Attempt attempt);
+    // After the steps of run() were destroyed before their end. It may then run again, within the same time limits.
+    void abandon();
+    // False if it has failed, or has reached a time limit before it could begin.
+    [[nodiscard]] bool may_wait();
     [[nodiscard]] const Status& status() const { return status_; }
     // Whether the last step could do nothing.
     [[nodiscard]] bool is_waiting() const { return is_waiting_; }
@@ -87,6 +91,7 @@ class Execution {
     std::shared_ptr<Reader> reader_;
     Status status_;
     std::size_t charged_bytes_ = 0;
+    bool has_started_ = false;
     bool is_waiting_ = false;
     bool is_uninterrupted_ = false;
     bool is_late_ = false;
