@@ -645,6 +645,20 @@ std::uint64_t Replicas::held_bytes() const {
     return wanted_from - std::min(wanted_from, lowest_offset());
 }
 
+bool Replicas::drop_for_memory() {
+    const std::uint64_t end = backlog_.end();
+    const auto rank = [](const Replica& replica) { return std::pair{!replica.voter.empty(), replica.offset}; };
+    Replica* first = nullptr;
+    for (const auto& replica : replicas_) {
+        const bool holds_memory = needs_stream(*replica) && end - replica->offset > settings_.replication.backlog_bytes;
+        if (holds_memory && (first == nullptr || rank(*replica) < rank(*first))) first = &*replica;
+    }
+    if (first == nullptr) return false;
+    drop(*first, fmt::format("it is {} bytes behind, and `memory-limit` leaves no room for more", end - first->offset));
+    limit_backlog();
+    return true;
+}
+
 // Invariant 2.
 void Replicas::limit_backlog() {
     const std::uint64_t end = backlog_.end();

@@ -242,6 +242,8 @@ class Replicas {
     [[nodiscard]] std::int64_t count_acked(std::uint64_t offset, bool on_disk) const;
     // Bytes that the backlog holds only because connected replicas lack them.
     [[nodiscard]] std::uint64_t held_bytes() const;
+    // Disconnects the one that is furthest behind, and a voter only if no other holds memory. False if none does.
+    bool drop_for_memory();
 
     struct Figures {
         std::uint64_t full = 0;     // synchronisations with a snapshot

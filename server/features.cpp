@@ -76,9 +76,10 @@ void apply_feed_settings(Server& server) {
 }
 
 void apply_namespace_settings(Server& server) {
-    if (!server.namespace_limits && server.settings.namespaces.all.empty()) return;
+    const bool had_namespaces = server.namespace_limits != nullptr;
     server.namespace_limits.reset();
-    server.keyspace.configure_namespaces(server.settings);
+    server.memory.configure_keyspace();
+    if (!had_namespaces && server.settings.namespaces.all.empty()) return;
     server.namespace_levels.update();
     apply_feed_settings(server);
     server.clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
@@ -116,8 +117,7 @@ void set_up_fanout(Server& server) {
         [&server](std::uint64_t session_id) { server.sliced_replies.wake(session_id); },
         [&server](Session& session, const Call& call) {
             return server.dispatcher.check_permissions(session, call, acl::Where::toplevel);
-        },
-        [&server] { return server.clients.largest_reply_bytes(); }});
+        }});
     server.dispatcher.context().shards = server.fanout.get();
     server.search->join_cluster(server.cluster_deps, *server.fanout);
     server.migrations.on_key_moved = [&server](Bytes key) {
@@ -127,9 +127,8 @@ void set_up_fanout(Server& server) {
 
 Status configure_tier(Server& server) {
     if (!server.tier && server.settings.tier.mode != TierMode::off && !server.sentinel) {
-        server.tier = std::make_unique<Tier>(Tier::Dependencies{server.core, server.key_gate, server.reclaimer,
-                                                                server.memory_limit,
-                                                                [&server] { return server.clients.memory_bytes(); }});
+        server.tier = std::make_unique<Tier>(
+            Tier::Dependencies{server.core, server.key_gate, server.reclaimer, server.memory_limit});
         update_loads_keys(server);
     }
     return server.tier ? server.tier->configure() : Status{};

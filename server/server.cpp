@@ -56,45 +56,6 @@ int prepare_databases(const SettingsView& settings) {
     return settings.cluster.enabled ? settings.cluster.databases : settings.process.databases;
 }
 
-// About what the changes take of which nobody was told yet. Each is looked at once: to be asked while they are
-// gathered, first when there are none.
-class UntoldChanges {
-  public:
-    explicit UntoldChanges(const Effects& effects) : effects_(effects) {}
-
-    std::uint64_t bytes() {
-        const std::span<const Change> changes = effects_.changes();
-        if (changes.size() < seen_) seen_ = bytes_ = 0;
-        for (; seen_ < changes.size(); ++seen_) bytes_ += bytes_of(changes[seen_].key.size());
-        return bytes_;
-    }
-
-  private:
-    // Its name is kept, and for log and replicas a DEL of it.
-    [[nodiscard]] std::uint64_t bytes_of(std::size_t name) const {
-        constexpr std::size_t kInline = 15;
-        const std::uint64_t kept = sizeof(std::string) + (name > kInline ? name + 1 : 0);
-        return sizeof(Change) + kept + (effects_.heard() ? sizeof(Rewrite) + sizeof(std::string) + kept : 0);
-    }
-
-    const Effects& effects_;
-    std::size_t seen_ = 0;
-    std::uint64_t bytes_ = 0;
-};
-
-// What scripts hold in Lua has a limit of its own. The little that every interpreter needs does count.
-std::uint64_t uncounted_script_bytes(const script::Scripting& scripting) {
-    constexpr std::uint64_t kUsual = std::uint64_t{1} << 20;
-    const std::uint64_t held = scripting.vm_bytes();
-    return held - std::min(held, kUsual);
-}
-
-// The memory that counts for maxmemory. The names of keys that are being evicted do not, or long names would evict all keys.
-std::uint64_t counted_bytes(const Server& server, UntoldChanges& untold) {
-    const std::uint64_t all = used_memory();
-    return all - std::min(all, server.uncounted_bytes() + untold.bytes()) + server.compaction.lasting_holes();
-}
-
 std::unique_ptr<FileEncryption> make_file_encryption(Server& server) {
     const auto is_receiving = [&server] {
         const repl::ReplicaLink::State state = server.replicator.node().link().state();
@@ -121,7 +82,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       removals(effects, latency, settings.latency, clock),
       keyspace(prepare_databases(settings), lazy_free, removals, clock.wall_ms()),
       evictor(keyspace, removals, settings.memory, clock, random,
-              [this, untold = UntoldChanges{effects}]() mutable { return counted_bytes(*this, untold); }),
+              [this] { return memory.data_bytes() + compaction.lasting_holes(); }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
       compaction(keyspace, settings.memory, clock, background),
       key_sizes(keyspace, clock),
@@ -218,6 +179,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         return std::ranges::any_of(replicator.node().voters().record().voters.all,
                                    [host](const repl::Voter& voter) { return voter.address.host == host; });
     });
+    acceptor.set_room_check([this] { return memory.has_room_for_connection(); });
     after_command.set_events(&key_events);
     after_command.set_keyspace(&keyspace);
     after_command.set_blocking(&blocking);
@@ -247,15 +209,15 @@ const char* server_mode(const Server& server) {
 }
 
 void Server::apply_settings() {
-    const Memory& memory = settings.memory;
-    keyspace.ages.set_policy(memory.policy, memory);
-    keyspace.set_touch_on_write_only(ignores_reads(memory.policy));
+    const Memory& limits = settings.memory;
+    keyspace.ages.set_policy(limits.policy, limits);
+    keyspace.set_touch_on_write_only(ignores_reads(limits.policy));
     evictor.set_importing(settings.process.import_mode);
     const std::uint32_t events = settings.notifications.keyspace_events;
     effects.set_tells_members((events & kNotifySubkeys) != 0 && (events & kNotifyHash) != 0);
-    keyspace.lazy_expire = memory.lazy_expire;
-    keyspace.lazy_overwrite = memory.lazy_server_del;
-    purge_in_background(memory.jemalloc_bg_thread);
+    keyspace.lazy_expire = limits.lazy_expire;
+    keyspace.lazy_overwrite = limits.lazy_server_del;
+    purge_in_background(limits.jemalloc_bg_thread);
     hide_user_data(settings.logging.hide_user_data);
     const CommandLog& logged = settings.command_log;
     call_logs.slow.trim(logged.slow_max_entries);
@@ -272,13 +234,6 @@ void Server::apply_settings() {
         clients.each([](Session& session) { session.is_eventual = session.is_eventual && session.is_obeyed; });
     }
     clients.evict_clients();
-}
-
-std::uint64_t Server::uncounted_bytes() const {
-    const std::uint64_t buffers = stream_buffer_bytes(*this) + clients.oversized_bytes() +
-                                  clients.largest_reply_bytes() + (cluster ? cluster->transfers().buffer_bytes() : 0);
-    return buffers + keyspace.views.extra_bytes() + keyspace.changes.memory_bytes() +
-           uncounted_script_bytes(*scripting) + services.uncounted_bytes();
 }
 
 Status Server::rename_commands() {
@@ -308,6 +263,7 @@ void Server::reset_statistics() {
     lazy_free.reset_freed();
     scripting->scripts.reset_evicted();
     memory_limit.reset_exceeded();
+    memory.guard.counters = {};
     replicator.node().replicas().reset_figures();
     if (cluster) cluster->use().reset();
     registry.each([](Command& command) { command.stats = {}; });

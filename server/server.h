@@ -44,6 +44,7 @@
 #include "server/memory/limit.h"
 #include "server/memory/reclaimer.h"
 #include "server/memory/removal_effects.h"
+#include "server/memory_accounts.h"
 #include "server/metrics/call_log.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/metrics/hot_key_sampler.h"
@@ -163,6 +164,7 @@ struct Server {
     Evictor evictor;
     MemoryLimit memory_limit;
     Compaction compaction;
+    MemoryAccounts memory{*this};
     KeySizes key_sizes;
     Registry registry;
     AfterCommand after_command;
@@ -238,9 +240,6 @@ struct Server {
     // Updates all that is derived from the settings, at startup and after every change. It is cheap, repeatable, and
     // cannot fail. What can fail or is costly has a hook (setting_hooks.h).
     void apply_settings();
-
-    // The part of the used memory that does not count for `maxmemory`, because it is bounded or about to be freed.
-    [[nodiscard]] std::uint64_t uncounted_bytes() const;
 
     // Takes over facts.renames; the error says which line of the configuration cannot be done, as Redis words it.
     Status rename_commands();

@@ -164,6 +164,7 @@ int serve(Config& config, ProcessFacts facts) {
         return fail_logged(ready.error().text());
     if (const Status opened = configure_tier(server); !opened) return fail_logged(opened.error().text());
     SettingHooks hooks{server};
+    if (!server.sentinel) server.memory.guard.look();
     log_notice("Server initialized");
     if (!server.sentinel) {
         warn_of_machine(settings);
@@ -258,7 +259,7 @@ int run(int argc, const char* const* argv) {
     read_directives(config, facts);
     if (const Status loaded = config.load(arguments); !loaded) return fail(loaded.error().text());
     Memory& memory = config.edit(config.settings().memory);
-    memory.available_bytes = available_memory_limit();
+    memory.available_bytes = available_memory_limit().value_or(0);
     derive_memory_sizes(memory);
     if (facts.sentinel) {
         if (const Status read = finish_sentinel(config, *facts.sentinel); !read) return fail(read.error().text());

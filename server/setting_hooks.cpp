@@ -15,7 +15,6 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
-#include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/log.h"
 #include "replication/node.h"
@@ -131,9 +130,9 @@ Status switch_aof(Server& server) {
 }
 
 void enforce_new_memory_limit(Server& server) {
-    const std::uint64_t limit = server.settings.memory.max_bytes;
+    const std::uint64_t limit = server.settings.memory.wanted_max.bytes;
     warn_of_cgroup_limit(limit);
-    const std::uint64_t used = used_memory();
+    const std::uint64_t used = server.evictor.used_bytes();
     if (limit == 0 || used <= limit || server.evictor.waits_for_tier()) return;
     log_warning(
         "WARNING: the new maxmemory value set via CONFIG SET ({}) is smaller than the current memory usage ({}). "
@@ -155,7 +154,7 @@ Status load_tls_files(Server& server) {
 
 SettingHooks::SettingHooks(Server& server)
     : server_(server),
-      max_memory_bytes_(server.settings.memory.max_bytes),
+      max_memory_bytes_(server.settings.memory.wanted_max.bytes),
       has_aof_(server.settings.aof.enabled),
       has_insecure_scripts_(server.settings.scripting.insecure_api) {
     server.config.set_handler(this);
@@ -200,8 +199,9 @@ void SettingHooks::apply(std::span<const Hook> hooks) {
     apply_process_settings();
     feed_watchdog(settings);
     server_.apply_settings();
+    server_.memory.guard.watch();
     if (std::ranges::count(hooks, Hook::keys) != 0) server_.file_encryption->apply_keys();
-    if (std::exchange(max_memory_bytes_, settings.memory.max_bytes) != settings.memory.max_bytes)
+    if (std::exchange(max_memory_bytes_, settings.memory.wanted_max.bytes) != settings.memory.wanted_max.bytes)
         enforce_new_memory_limit(server_);
     if (std::exchange(has_insecure_scripts_, settings.scripting.insecure_api) != settings.scripting.insecure_api) {
         // Functions keep what they were loaded with, as in Valkey.

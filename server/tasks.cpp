@@ -93,6 +93,11 @@ void schedule_read_view_tasks(Server& server) {
 void schedule_background_tasks(Server& server) {
     Scheduler& scheduler = server.scheduler;
     Reclaimer& reclaimer = server.reclaimer;
+    if (!server.sentinel) {
+        scheduler.add_background([&server] { return server.memory.work(); },
+                                 [&server](std::int64_t now_us) { return server.memory.next_work_us(now_us); });
+        scheduler.add_periodic([&server] { server.memory.cron(); });
+    }
     scheduler.add_background([&reclaimer] { return reclaimer.expire(); },
                              [&reclaimer](std::int64_t now_us) { return reclaimer.next_expiry_us(now_us); });
     scheduler.add_background([&server] { return server.services.work(); },

@@ -8,6 +8,7 @@
 #include "conf/settings/clients.h"
 #include "datatypes/command/context.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/pool_room.h"
 
 namespace keel {
 
@@ -17,9 +18,11 @@ RequestBudget::RequestBudget(const Context& cx) {
     const std::uint64_t output_limit = cx.settings.clients.normal_output.hard_bytes;
     if ((cx.caller->is_obeyed || cx.args.logged()) && has(cx.command->spec().flags, Flag::write)) {
         max_bytes_ = ceiling_bytes_ = kUnlimited;
-    } else if (output_limit != 0 && !cx.caller->in_script) {
-        max_output_bytes_ = std::max(output_limit, kMinOutputBytes);
+        return;
     }
+    free_bytes_ = PoolRoom::free_bytes();
+    max_bytes_ = std::min(max_bytes_, free_bytes_);
+    if (output_limit != 0 && !cx.caller->in_script) max_output_bytes_ = std::max(output_limit, kMinOutputBytes);
 }
 
 RequestBudget RequestBudget::at_ceiling(const Context& cx) {
@@ -36,10 +39,13 @@ void RequestBudget::allow_for_value(std::uint64_t memory_bytes) {
 void RequestBudget::raise_to(std::uint64_t bytes) {
     constexpr std::uint64_t kMinCeilingBytes = std::uint64_t{1} << 30;
     if (bytes > kMinCeilingBytes && ceiling_bytes_ == 0) ceiling_bytes_ = std::max(kMinCeilingBytes, used_memory());
-    max_bytes_ = std::min(bytes, std::max(kMinCeilingBytes, ceiling_bytes_));
+    max_bytes_ = std::min({bytes, std::max(kMinCeilingBytes, ceiling_bytes_), free_bytes_});
 }
 
 Status RequestBudget::check(std::uint64_t reply_bytes, std::uint64_t total_bytes) const {
+    if (total_bytes > free_bytes_ && free_bytes_ <= max_reply_bytes())
+        return Error{
+            fmt::format("OOM the request needs more than the {} bytes that are free within memory-limit", free_bytes_)};
     if (reply_bytes > max_reply_bytes()) {
         return Error{fmt::format("ERR the reply would be larger than {} bytes, the most that a client may get",
                                  max_reply_bytes())};

@@ -4,7 +4,7 @@
 // if a short request can make either grow faster than the data: SRANDMEMBER key -1000000000, or a key named many times.
 //
 //     budget = min(kBaseBytes + 8 * the memory of the values read, ceiling)
-//     ceiling = max(1 GiB, used memory)
+//     ceiling = max(1 GiB, used memory), but no more than is free within `memory-limit` when the request begins
 //
 // The reply alone must also fit the hard output limit of normal clients, unless a script receives it.
 //
@@ -17,8 +17,6 @@
 // Invariants:
 //   1. A write from the primary or the AOF has no limit.
 //   2. A budget keeps no reference to the Context, so a sliced command may keep it.
-//
-// Not here: keeping the memory of a sliced command out of maxmemory (server/request/sliced_replies.h).
 #pragma once
 
 #include <absl/functional/function_ref.h>
@@ -59,6 +57,7 @@ class RequestBudget {
 
     std::uint64_t max_bytes_ = kBaseBytes;
     std::uint64_t max_output_bytes_ = kUnlimited;
+    std::uint64_t free_bytes_ = kUnlimited;
     std::uint64_t ceiling_bytes_ = 0;  // 0 until it is needed; then fixed, so that the reply does not raise it
 };
 

@@ -26,8 +26,8 @@ namespace keel {
 
 class DatabaseNamespaces final : private PointInTimeScan::Visitor {
   public:
-    DatabaseNamespaces(OpenCharges& charges, LazyFree& lazy_free, std::uint64_t& total_bytes, Ages& server_ages)
-        : charges_(charges), default_(lazy_free, total_bytes, &server_ages) {}
+    DatabaseNamespaces(OpenCharges& charges, LazyFree& lazy_free, ChargeTotals& totals, Ages& server_ages)
+        : charges_(charges), default_(lazy_free, totals, &server_ages) {}
 
     [[nodiscard]] Namespace& of(Bytes key);
     // Without `default`.

@@ -50,7 +50,7 @@ std::uint64_t Namespace::bytes() const {
 
 void Namespace::update_total() {
     const std::uint64_t now = bytes();
-    total_bytes_ += now - std::exchange(bytes_in_total_, now);
+    totals_.bytes += now - std::exchange(bytes_in_total_, now);
 }
 
 void Namespace::reset(unsigned parts) {
@@ -113,6 +113,7 @@ void Namespace::replace(const Entry& old, Entry& fresh, std::uint64_t hash) {
 void Namespace::recharge(std::uint64_t before, std::uint64_t after) {
     KEEL_DCHECK(charges_ >= before);
     charges_ = charges_ - std::min(charges_, before) + after;
+    totals_.net_change += after - before;
     update_total();
 }
 

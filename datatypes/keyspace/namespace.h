@@ -33,6 +33,12 @@ struct NamespaceCounters {
     std::uint64_t refused = 0;  // requests, at its own limit
 };
 
+// Of all namespaces.
+struct ChargeTotals {
+    std::uint64_t bytes = 0;
+    std::uint64_t net_change = 0;  // by writes and removals but not by scans, modulo 2^64
+};
+
 // The bytes that a key counts against its namespace's limit, without the namespace's indexes. O(1)
 [[nodiscard]] std::uint64_t charge_of(const Entry& entry);
 
@@ -40,10 +46,10 @@ class Namespace {
   public:
     enum Part : std::uint8_t { kCounts = 1, kCandidates = 2, kOrder = 4, kAllParts = 7 };
 
-    // `server_ages` is given for `default`, which all databases share. It keeps its bytes() added to `total_bytes`.
-    Namespace(LazyFree& lazy_free, std::uint64_t& total_bytes, Ages* server_ages = nullptr)
-        : lazy_free_(lazy_free), total_bytes_(total_bytes), ages_(server_ages != nullptr ? *server_ages : own_ages_) {}
-    ~Namespace() { total_bytes_ -= bytes_in_total_; }
+    // `server_ages` is given for `default`, which all databases share.
+    Namespace(LazyFree& lazy_free, ChargeTotals& totals, Ages* server_ages = nullptr)
+        : lazy_free_(lazy_free), totals_(totals), ages_(server_ages != nullptr ? *server_ages : own_ages_) {}
+    ~Namespace() { totals_.bytes -= bytes_in_total_; }
     Namespace(const Namespace&) = delete;
     Namespace& operator=(const Namespace&) = delete;
 
@@ -103,7 +109,7 @@ class Namespace {
     void update_total();
 
     LazyFree& lazy_free_;
-    std::uint64_t& total_bytes_;
+    ChargeTotals& totals_;
     std::uint64_t bytes_in_total_ = 0;
     NamespaceSettings settings_;
     EvictionPolicy policy_ = EvictionPolicy::noeviction;

@@ -9,6 +9,7 @@
 
 #include "conf/key_prefix.h"
 #include "conf/settings/stores.h"
+#include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/keyspace.h"
 
 namespace keel {
@@ -32,7 +33,7 @@ EvictableKeys candidates_for(const NamespaceSettings& space, const SettingsView&
 Namespaces::Namespaces(Keyspace& keyspace, LazyFree& lazy_free)
     : keyspace_(keyspace), lazy_free_(lazy_free), charges_(keyspace.changes) {
     for (int db = 0; db < keyspace.count(); ++db)
-        databases_.push_back(std::make_unique<DatabaseNamespaces>(charges_, lazy_free, bytes_, keyspace.ages));
+        databases_.push_back(std::make_unique<DatabaseNamespaces>(charges_, lazy_free, totals_, keyspace.ages));
 }
 
 Namespaces::~Namespaces() {
@@ -43,6 +44,7 @@ Namespaces::~Namespaces() {
 
 void Namespaces::configure(const SettingsView& settings) {
     charges_.settle();
+    assume_bytes(bytes());
     scan_handles_.fit_into(settings.memory.max_bytes);
     std::vector<std::unique_ptr<Namespace>> earlier = std::exchange(named_, {});
     std::map<int, std::vector<Namespace*>> by_database;
@@ -51,8 +53,8 @@ void Namespaces::configure(const SettingsView& settings) {
             return space != nullptr && space->settings().name == wanted.name && space->settings().db == wanted.db;
         };
         const auto found = std::ranges::find_if(earlier, is_same);
-        Namespace& space =
-            *named_.emplace_back(found != earlier.end() ? std::move(*found) : std::make_unique<Namespace>(lazy_free_, bytes_));
+        Namespace& space = *named_.emplace_back(
+            found != earlier.end() ? std::move(*found) : std::make_unique<Namespace>(lazy_free_, totals_));
         space.ages().set_now(keyspace_.now());
         space.configure(wanted, settings.memory, candidates_for(wanted, settings));
         by_database[wanted.db].push_back(&space);
@@ -79,6 +81,7 @@ void Namespaces::on_swap(int a, int b) {
         scanned_db_ = 0;
         return;
     }
+    assume_bytes(bytes());
     for (const int db : {a, b}) in(db).reset_all();
     for (const int db : {a, b}) {
         keyspace_.db(db).hooks_.set_accounts(&in(db), true);
@@ -139,6 +142,19 @@ void Namespaces::scan(const Clock& clock, std::int64_t budget_us) {
     const std::int64_t end_us = clock.steady_us() + budget_us;
     while (step() && clock.steady_us() < end_us) {
     }
+}
+
+void Namespaces::scan_few_keys() {
+    constexpr int kSteps = 200;
+    for (int i = 0; i < kSteps && step(); ++i) {
+    }
+}
+
+// A flush is not among the changes, so the estimate can be too high.
+std::uint64_t Namespaces::bytes_during_scan() const {
+    const auto estimate = static_cast<std::int64_t>(base_bytes_ + totals_.net_change);
+    return std::max(totals_.bytes,
+                    std::min(static_cast<std::uint64_t>(std::max<std::int64_t>(estimate, 0)), used_memory()));
 }
 
 Status Namespaces::check() {

@@ -43,8 +43,10 @@ class Namespaces {
     [[nodiscard]] DatabaseNamespaces& in(int db) const { return *databases_[static_cast<std::size_t>(db)]; }
     [[nodiscard]] ScanHandles& scan_handles() { return scan_handles_; }
 
-    // The sum of Namespace::bytes(), which is too low while a scan runs. O(1)
-    [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+    // The sum of Namespace::bytes(), or while a scan runs, the last such sum plus the changes since. O(1)
+    [[nodiscard]] std::uint64_t bytes() const { return is_scanning_ ? bytes_during_scan() : totals_.bytes; }
+    // An estimate in place of that last sum, for the first scan.
+    void assume_bytes(std::uint64_t bytes) { base_bytes_ = bytes - totals_.net_change; }
 
     // O(databases)
     struct Totals {
@@ -60,6 +62,8 @@ class Namespaces {
 
     [[nodiscard]] bool is_scanning() const { return is_scanning_; }
     void scan(const Clock& clock, std::int64_t budget_us);
+    // Completes the scan of a small keyspace.
+    void scan_few_keys();
     // For tests: completes the scan, and compares all counts and indexes with the keys. O(keys)
     [[nodiscard]] Status check();
 
@@ -70,12 +74,14 @@ class Namespaces {
     void on_swap(int a, int b);
 
   private:
+    [[nodiscard]] std::uint64_t bytes_during_scan() const;
     bool step();
     void start_scan(int db);
 
     Keyspace& keyspace_;
     LazyFree& lazy_free_;
-    std::uint64_t bytes_ = 0;
+    ChargeTotals totals_;
+    std::uint64_t base_bytes_ = 0;
     OpenCharges charges_;
     ScanHandles scan_handles_;
     std::vector<std::unique_ptr<Namespace>> named_;

@@ -4,6 +4,7 @@
 #include <sys/sysinfo.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <fstream>
 #include <sstream>
 
@@ -47,13 +48,17 @@ std::optional<CgroupMount> parse_memory_mount(const std::string& line) {
     return mount;
 }
 
-void lower_to_limits(const CgroupMount& mount, std::string cgroup, std::optional<std::uint64_t>& lowest) {
+std::optional<std::string> path_below(const CgroupMount& mount, const std::string& cgroup) {
+    if (mount.root == "/") return cgroup;
+    if (!(cgroup + "/").starts_with(mount.root + "/")) return std::nullopt;
+    return cgroup.substr(mount.root.size());
+}
+
+void lower_to_limits(const CgroupMount& mount, const std::string& own, std::optional<std::uint64_t>& lowest) {
     constexpr std::uint64_t kUnlimitedInVersion1 = std::uint64_t{1} << 62;
-    if (mount.root != "/") {
-        if (!(cgroup + "/").starts_with(mount.root + "/")) return;
-        cgroup.erase(0, mount.root.size());
-    }
-    for (;; cgroup.erase(cgroup.rfind('/'))) {
+    const std::optional<std::string> path = path_below(mount, own);
+    if (!path) return;
+    for (std::string cgroup = *path;; cgroup.erase(cgroup.rfind('/'))) {
         std::ifstream file{mount.point + cgroup + (mount.is_version_2 ? "/memory.max" : "/memory.limit_in_bytes")};
         std::uint64_t limit = 0;
         if (file >> limit && limit < kUnlimitedInVersion1) lowest = std::min(limit, lowest.value_or(limit));
@@ -75,11 +80,34 @@ std::optional<std::uint64_t> cgroup_memory_limit(const std::string& process_dire
     return lowest;
 }
 
-std::uint64_t available_memory_limit() {
+std::optional<std::uint64_t> available_memory_limit() {
     struct sysinfo info {};
-    const std::uint64_t machine = sysinfo(&info) == 0 ? (std::uint64_t{info.totalram} + info.totalswap) * info.mem_unit : 0;
-    const std::uint64_t of_cgroup = cgroup_memory_limit().value_or(machine);
-    return machine == 0 ? of_cgroup : std::min(of_cgroup, machine);
+    if (sysinfo(&info) != 0) return cgroup_memory_limit();
+    {
+        // cgroup_memory_limit() has two files open at once, and cannot tell a failure from the absence of a limit.
+        const std::ifstream first{"/dev/null"};
+        const std::ifstream second{"/dev/null"};
+        if (!second && (errno == EMFILE || errno == ENFILE)) return std::nullopt;
+    }
+    const std::uint64_t machine = (std::uint64_t{info.totalram} + info.totalswap) * info.mem_unit;
+    return std::min(cgroup_memory_limit().value_or(machine), machine);
+}
+
+std::uint64_t cgroup_socket_bytes(const std::string& process_directory) {
+    const std::optional<std::string> cgroup = own_cgroup(process_directory, true);
+    std::ifstream mounts{process_directory + "/mountinfo"};
+    for (std::string line; cgroup && getline(mounts, line);) {
+        const std::optional<CgroupMount> mount = parse_memory_mount(line);
+        const auto path = mount && mount->is_version_2 ? path_below(*mount, *cgroup) : std::nullopt;
+        if (!path) continue;
+        std::uint64_t bytes = 0;
+        if (!(std::ifstream{mount->point + *path + "/memory.max"} >> bytes)) continue;  // "max" is no number
+        std::ifstream figures{mount->point + *path + "/memory.stat"};
+        for (std::string name; figures >> name >> bytes;) {
+            if (name == "sock") return bytes;
+        }
+    }
+    return 0;
 }
 
 }  // namespace keel

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "protocol/base/memory_use.h"
 #include "protocol/resp/output_buffer.h"
 
 #include <algorithm>
@@ -66,8 +67,27 @@ OutputBuffer::Chunk* OutputBuffer::allocate(std::size_t bytes) {
     return chunk;
 }
 
+bool OutputBuffer::overflows(std::size_t n) {
+    constexpr std::size_t kAlwaysAllowed = std::size_t{1} << 20;
+    if (bound_ == Bound::none || allocated_ + n < kAlwaysAllowed) [[likely]]
+        return false;
+    if (has_overflowed() || n <= allocatable_bytes()) return has_overflowed();
+    bound_ = Bound::overflowed;
+    Chunk* const chunk = allocate(kLargestChunk);  // an I/O thread may be sending the old tail
+    push_tail(chunk, reinterpret_cast<char*>(chunk) + kLargestChunk);
+    return true;
+}
+
+// Null if the tail is too small.
+char* OutputBuffer::overwrite_tail(std::size_t n) {
+    if (static_cast<std::size_t>(limit_ - floor_) < n) return nullptr;
+    closed_ += static_cast<std::size_t>(write_ - floor_);
+    return write_ = floor_;
+}
+
 // Chunks grow from 4 to 32 KiB; more is only taken when more is asked for.
 char* OutputBuffer::grow(std::size_t n) {
+    if (chunks_ != 0 && overflows(n) && overwrite_tail(n) != nullptr) return write_;
     std::size_t usual = chunks_ == 1 ? 4 * kFirstChunk : kLargestChunk;
     if (chunks_ == 0) usual = was_short_ && n <= kShortOutput ? kShortChunk : kFirstChunk;
     const std::size_t size = std::max(usual, n + sizeof(Chunk));
@@ -78,6 +98,7 @@ char* OutputBuffer::grow(std::size_t n) {
 
 // Whole pages are what the allocator hands out at this size: what is left of the last one takes the next replies.
 char* OutputBuffer::reserve_large(std::size_t n) {
+    if (overflows(n) && overwrite_tail(n) != nullptr) return write_;
     constexpr std::size_t kPage = 4096;
     const std::size_t size = (n + sizeof(Chunk) + kPage - 1) / kPage * kPage;
     Chunk* chunk = allocate(size);
@@ -87,6 +108,7 @@ char* OutputBuffer::reserve_large(std::size_t n) {
 
 void OutputBuffer::append_slowly(Bytes bytes) {
     if (bytes.size() >= kLarge) {
+        if (overflows(bytes.size())) return;
         std::memcpy(reserve_large(bytes.size()), bytes.data(), bytes.size());
         return commit(bytes.size());
     }
@@ -109,6 +131,7 @@ void OutputBuffer::append_shared(const SharedChunk& shared) {
 }
 
 void OutputBuffer::append_block(Block& block, std::size_t n, std::size_t at) {
+    if (has_overflowed()) return;
     Chunk* chunk = allocate(sizeof(Chunk));
     chunk->shared.reset(block.share());
     chunk->begin = block.data() + at;  // read only: the chunk has no room
@@ -130,6 +153,7 @@ void OutputBuffer::add_referenced_bytes(ReferencedBytes& sum) const noexcept {
 void OutputBuffer::append(OutputBuffer&& other) {
     KEEL_DCHECK(other.open_marks_ == 0);
     if (tail_ == nullptr) return swap(other);
+    if (allocated_ >= kLarge && overflows(1)) return other.clear();
     if (other.bytes() < kLarge) {
         for (Chunk* chunk = other.head_; chunk != nullptr; chunk = chunk->next) {
             const char* const end = chunk == other.tail_ ? other.write_ : chunk->end;
@@ -150,6 +174,7 @@ void OutputBuffer::append(OutputBuffer&& other) {
 
 OutputBuffer::Mark OutputBuffer::begin_deferred() {
     if (!tail_) static_cast<void>(grow(kDeferredRoom + kWorthSplitting));
+    if (has_overflowed()) overwrite_tail(0);
     Chunk* const before = tail_;
     char* const place = write_ + (-reinterpret_cast<std::uintptr_t>(write_) & (alignof(Chunk) - 1));
     constexpr std::size_t kNeeds = sizeof(Chunk) + kDeferredRoom + kWorthSplitting;
@@ -162,7 +187,12 @@ OutputBuffer::Mark OutputBuffer::begin_deferred() {
         chunk->begin = chunk->end = chunk->data() + kDeferredRoom;
         push_tail(chunk, limit_);
     } else {
-        static_cast<void>(grow(kDeferredRoom + kWorthSplitting));
+        if (overflows(kNeeds)) {  // a mark needs a chunk of its own
+            Chunk* const chunk = allocate(kLargestChunk);
+            push_tail(chunk, reinterpret_cast<char*>(chunk) + kLargestChunk);
+        } else {
+            static_cast<void>(grow(kDeferredRoom + kWorthSplitting));
+        }
         tail_->begin = floor_ = write_ = tail_->data() + kDeferredRoom;
     }
     ++open_marks_;
@@ -202,6 +232,7 @@ void OutputBuffer::end_deferred(Mark mark, Bytes header) {
 
 std::size_t OutputBuffer::gather(iovec* pieces, std::size_t most) const noexcept {
     std::size_t count = 0;
+    if (has_overflowed()) return count;
     for (Chunk* chunk = head_; chunk && count < most; chunk = chunk->next) {
         char* const end = chunk == tail_ ? write_ : chunk->end;
         if (end == chunk->begin) continue;

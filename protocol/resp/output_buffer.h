@@ -146,11 +146,22 @@ class OutputBuffer {
     };
     void add_referenced_bytes(ReferencedBytes& sum) const noexcept;
 
+    // A bounded buffer overflows if it is large and the process has no memory for more (allocatable_bytes()). It then still
+    // takes and counts bytes, but overwrites them, and gather() gives none. Its client must be closed.
+    void set_bounded(bool on) noexcept {
+        if (!has_overflowed()) bound_ = on ? Bound::within : Bound::none;
+    }
+    [[nodiscard]] bool has_overflowed() const noexcept { return bound_ == Bound::overflowed; }
+
+    // Each buffer keeps its bound.
     void swap(OutputBuffer& other) noexcept;
 
   private:
     struct Chunk;
+    enum class Bound : std::uint8_t { none, within, overflowed };
 
+    bool overflows(std::size_t n);
+    char* overwrite_tail(std::size_t n);
     char* grow(std::size_t n);
     void append_slowly(Bytes bytes);
     void close_tail() noexcept;
@@ -168,6 +179,7 @@ class OutputBuffer {
     std::uint32_t chunks_ = 0;
     std::uint16_t open_marks_ = 0;
     bool was_short_ = false;  // the output that was consumed last
+    Bound bound_ = Bound::none;
 };
 
 }  // namespace keel

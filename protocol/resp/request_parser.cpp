@@ -65,6 +65,7 @@ RequestParser::Step RequestParser::step(Bytes input, ArgumentList& out) {
         case Stage::header: result = step_header(input); break;
         case Stage::body: result = step_body(input); break;
         case Stage::block: result = step_block(); break;
+        case Stage::skip: return step_skip(input);
         case Stage::whole: result = Step::done; break;
         case Stage::failed: break;
     }
@@ -131,6 +132,23 @@ RequestParser::Step RequestParser::step_body(Bytes input) {
     pieces_.push_back({nullptr, at_, bulk_});
     at_ += bulk_ + 2;
     return argument_done();
+}
+
+void RequestParser::refuse(Error error) {
+    KEEL_CHECK(stage_ == Stage::body);
+    bulk_ += at_ + 2;
+    start_over();
+    error_ = std::move(error);
+    stage_ = Stage::skip;
+    has_refused_ = true;
+}
+
+RequestParser::Step RequestParser::step_skip(Bytes input) {
+    consumed_ = std::min(input.size(), bulk_);
+    bulk_ -= consumed_;
+    if (bulk_ != 0) return Step::wait;
+    stage_ = Stage::failed;
+    return Step::wrong;
 }
 
 RequestParser::Step RequestParser::step_block() {
@@ -272,6 +290,7 @@ void RequestParser::filled(std::size_t bytes) noexcept {
 }
 
 void RequestParser::reset() {
+    if (has_refused_) return;
     start_over();
     error_.reset();
     consumed_ = 0;

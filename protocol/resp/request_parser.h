@@ -103,7 +103,7 @@ class RequestParser {
     [[nodiscard]] std::size_t consumed() const noexcept { return consumed_; }
 
     // After error: the reply. The parser takes no more input until reset().
-    [[nodiscard]] bool failed() const noexcept { return error_.has_value(); }
+    [[nodiscard]] bool failed() const noexcept { return stage_ == Stage::failed; }
     // No request is under way.
     [[nodiscard]] bool at_start() const noexcept { return stage_ == Stage::start; }
     [[nodiscard]] const Error& error() const noexcept { return *error_; }
@@ -114,6 +114,10 @@ class RequestParser {
     // The argument under way goes to `block`, which has its length; `input` is what the last next() was given, less
     // what it consumed.
     void adopt(LargeBlock block, Bytes input);
+
+    // In place of adopt(): next() drops the argument as it arrives, and then fails with `error`. No reset() undoes that,
+    // since the rest of the argument must never be taken for requests.
+    void refuse(Error error);
 
     // Where the next bytes from the client belong: the rest of the adopted block; empty when that is full.
     [[nodiscard]] std::span<char> wanted() noexcept;
@@ -132,7 +136,7 @@ class RequestParser {
     [[nodiscard]] std::size_t large_argument_bytes() const noexcept;
 
   private:
-    enum class Stage : std::uint8_t { start, words, count, header, body, block, whole, failed };
+    enum class Stage : std::uint8_t { start, words, count, header, body, block, whole, skip, failed };
     enum class Step : std::uint8_t { on, wait, done, wrong };
     // An argument of the request under way: `size` bytes at `at` of the input, or at `kept`.
     struct Piece {
@@ -164,6 +168,7 @@ class RequestParser {
     Step step_header(Bytes input);
     Step step_body(Bytes input);
     Step step_block();
+    Step step_skip(Bytes input);
     Step argument_done();
     Step find_line(Bytes input, char last, const ErrorText& too_long, Bytes& line);
     Step read_number(Bytes input, const ErrorText& too_long, const ErrorText& invalid, std::int64_t& value);
@@ -173,6 +178,7 @@ class RequestParser {
 
     RequestLimits limits_;
     Stage stage_ = Stage::start;
+    bool has_refused_ = false;
     std::size_t at_ = 0;         // where parsing goes on, from the first byte of the request under way
     std::size_t scanned_ = 0;    // no line end was found in that many bytes from at_ on
     std::size_t remaining_ = 0;  // arguments still to come

@@ -8,6 +8,9 @@
 #include "server/clients/reserved_connections.h"
 #include "server/net/listener.h"
 
+#include <functional>
+#include <utility>
+
 namespace keel {
 
 class ClientSet;
@@ -25,6 +28,8 @@ class ClientAcceptor final : public ConnectionSink {
 
     void on_connection(const Incoming& incoming) override;
     void after_accepting() override;
+    // While it returns false, new clients are treated as they are at `maxclients`.
+    void set_room_check(std::function<bool()> has_room) { has_room_ = std::move(has_room); }
 
   private:
     void refuse(const Incoming& incoming, Bytes peer, Bytes error);
@@ -35,6 +40,7 @@ class ClientAcceptor final : public ConnectionSink {
     const acl::Users& users_;
     const SettingsView& settings_;
     Stats& stats_;
+    std::function<bool()> has_room_ = [] { return true; };
 };
 
 }  // namespace keel

@@ -108,8 +108,7 @@ void BusyResponder::read(Connection& connection) {
     // Clients that are parked, are sending a large argument or do not read their output are served later.
     if (connection.parked != Parked::no || !connection.parser.wanted().empty())
         return deps_.run_queue.read_again(connection);
-    if (connection.output.bytes() >= ClientLimits::max_output(connection))
-        return deps_.run_queue.read_again(connection);
+    if (connection.output.bytes() >= deps_.limits.max_output(connection)) return deps_.run_queue.read_again(connection);
     const bool received = deps_.reader.receive_pending(connection);
     if (connection.buried) return;
     if (received)
@@ -124,7 +123,7 @@ void BusyResponder::answer_pending_input(Connection& connection) {
     const Bytes input = connection.input.bytes();
     std::size_t taken = 0;
     while (session.parked == Parked::no && !session.closing && !session.close_after_reply && !deps_.batch.stopped()) {
-        if (session.output.bytes() >= ClientLimits::max_output(connection)) {
+        if (session.output.bytes() >= deps_.limits.max_output(connection)) {
             deps_.run_queue.wake(connection);  // the rest runs after the script, or once the output is read
             break;
         }

@@ -7,8 +7,10 @@
 
 #include "conf/settings/memory.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log.h"
+#include "protocol/base/number.h"
 #include "server/metrics/stats.h"
 #include "server/net/tls_channel.h"
 #include "server/session/client_info.h"
@@ -20,8 +22,10 @@ namespace keel {
 
 void ClientLimits::account(Connection& connection) {
     if (connection.buried) return;
-    if (connection.tls != nullptr && !connection.reading && !connection.sending) [[unlikely]]
-        connection.transport_bytes = connection.tls->memory_bytes();
+    if (connection.tls != nullptr && !connection.reading && !connection.sending) [[unlikely]] {
+        const std::size_t bytes = connection.tls->memory_bytes();
+        transport_bytes_ += bytes - std::exchange(connection.transport_bytes, bytes);
+    }
     const std::size_t now = connection.memory_bytes();
     memory_bytes_ += now - connection.accounted;
     connection.accounted = now;
@@ -29,6 +33,7 @@ void ClientLimits::account(Connection& connection) {
 
 void ClientLimits::release(Connection& connection) {
     memory_bytes_ -= connection.accounted;
+    transport_bytes_ -= connection.transport_bytes;
     set_large_argument_bytes(connection, 0);
     uploads_.leave(connection.id, deps_.clock.steady_us() / 1000);
 }
@@ -39,20 +44,60 @@ void ClientLimits::evict_clients() {
         evict_down_to(limit);
 }
 
-void ClientLimits::evict_down_to(std::uint64_t limit) {
+// Without the links of replication, and those with CLIENT NO-EVICT last.
+std::vector<Connection*> ClientLimits::largest_first() {
     std::vector<Connection*> largest;
     for (const auto& [id, connection] : deps_.connections) {
         account(*connection);
-        const bool exempt = connection->closing || connection->no_evict ||
-                            connection->client_class == ClientClass::replica ||
+        const bool exempt = connection->closing || connection->client_class == ClientClass::replica ||
                             connection->client_class == ClientClass::primary;
         if (!exempt) largest.push_back(connection.get());
     }
-    std::sort(largest.begin(), largest.end(),
-              [](const Connection* a, const Connection* b) { return a->accounted > b->accounted; });
+    std::ranges::sort(largest, std::greater{}, [](const Connection* one) {
+        return std::pair{!one->no_evict, one->accounted};
+    });
+    return largest;
+}
+
+std::uint64_t ClientLimits::close_largest(std::uint64_t bytes) {
+    const auto held_by = [](const Connection* one) {
+        return one->accounted - std::min(one->accounted, kIdleBytes + one->transport_bytes);
+    };
+    std::vector<Connection*> largest = largest_first();
+    std::uint64_t most = 0;
+    for (const Connection* const connection : largest) most = std::max<std::uint64_t>(most, held_by(connection));
+    std::uint64_t freed = 0;
+    std::uint64_t closed = 0;
+    for (Connection* const connection : largest) {
+        if (freed >= bytes) break;
+        if (connection->closing || held_by(connection) <= most / 16) continue;
+        freed += held_by(connection);
+        ++closed;
+        close_for_memory(*connection);
+    }
+    return closed;
+}
+
+void ClientLimits::close_for_memory(Connection& connection) {
+    log_warning("Closing a client that holds {}, because memory-limit is reached: {}",
+                human_bytes(connection.memory_bytes()), client_log_line(connection, deps_.clock.wall_ms()));
+    ++deps_.stats.evicted_clients;
+    deps_.sessions.close(connection);
+}
+
+void ClientLimits::set_pool(std::uint64_t pool_bytes, bool is_short) {
+    constexpr std::size_t kShortHighWater = std::size_t{64} * 1024;
+    const std::size_t wanted = is_short ? kShortHighWater : std::min<std::uint64_t>(kOutputHighWater, pool_bytes / 16);
+    if (std::exchange(high_water_, wanted) <= wanted) return;
+    for (const auto& [id, connection] : deps_.connections)
+        connection->output_mark = std::min(connection->output_mark, high_water(*connection));
+}
+
+void ClientLimits::evict_down_to(std::uint64_t limit) {
+    const std::vector<Connection*> largest = largest_first();
     std::size_t total = memory_bytes_;
     for (Connection* connection : largest) {
-        if (total <= limit) return;
+        if (total <= limit || connection->no_evict) return;
         log_notice("Evicting client: {}", client_log_line(*connection, deps_.clock.wall_ms()));
         ++deps_.stats.evicted_clients;
         total -= connection->accounted;
@@ -107,10 +152,18 @@ void ClientLimits::limit_large_unauthenticated(Connection& connection) {
 bool ClientLimits::must_delay_large_argument(Connection& connection, std::size_t bytes) {
     const std::uint64_t limit = deps_.settings.memory.max_bytes;
     const std::int64_t now_ms = deps_.clock.steady_us() / 1000;
+    if (connection.large_bytes == 0 && bytes > allocatable_bytes() / 2)
+        return !uploads_.may_begin(connection.id, bytes, allocatable_bytes() / 2, now_ms, UploadQueue::kLongPatienceMs);
     if (limit != 0 && connection.large_bytes == 0 && used_memory() + bytes > limit - limit / 16)
         return !uploads_.may_begin(connection.id, bytes, limit / 32, now_ms);
     uploads_.leave(connection.id, now_ms);
     return false;
+}
+
+bool ClientLimits::must_refuse_large_argument(const Connection& connection, std::size_t bytes) const {
+    const std::size_t of_others = memory_bytes_ - std::min(memory_bytes_, idle_bytes() + connection.large_bytes);
+    const bool is_obeyed = connection.is_obeyed || connection.client_class == ClientClass::primary;
+    return !is_obeyed && bytes > PoolRoom::free_bytes() && bytes - PoolRoom::free_bytes() > of_others;
 }
 
 void ClientLimits::set_large_argument_bytes(Connection& connection, std::size_t bytes) {
@@ -130,6 +183,7 @@ const OutputLimit& ClientLimits::output_limit(const Session& session) const {
 }
 
 void ClientLimits::check_large_output(Session& session, std::size_t held) {
+    if (session.output.has_overflowed() && !session.closing) return close_for_memory(connection_of(session));
     recent_max_output_ = std::max(recent_max_output_, held);
     held -= std::min(held, session.output_allowance);
     const OutputLimit& limit = output_limit(session);
@@ -151,10 +205,6 @@ void ClientLimits::close_for_output(Session& session) {
     log_warning("Client {} scheduled to be closed ASAP for overcoming of output buffer limits.",
                 client_log_line(session, deps_.clock.wall_ms()));
     deps_.sessions.close(session);
-}
-
-[[gnu::noinline]] void ClientLimits::note_reply(const Connection& connection) {
-    if (deps_.settings.memory.max_bytes != 0) largest_reply_.consider(connection);
 }
 
 // ---- Time ----

@@ -16,11 +16,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <vector>
 
 #include "conf/settings/clients.h"
 #include "conf/settings_view.h"
 #include "server/clients/connection.h"
-#include "server/clients/largest_reply.h"
 #include "server/clients/oversized_requests.h"
 #include "server/clients/upload_queue.h"
 
@@ -55,6 +55,11 @@ class ClientLimits {
     [[nodiscard]] std::size_t memory_bytes() const { return memory_bytes_; }
     // Closes clients, the largest first, until their memory is within maxmemory-clients.
     void evict_clients();
+    // The part of memory_bytes() that idle connections would take too.
+    [[nodiscard]] std::size_t idle_bytes() const { return deps_.connections.size() * kIdleBytes + transport_bytes_; }
+    // For the MemoryGuard. Closes the largest clients until `bytes` are freed, and returns their number.
+    std::uint64_t close_largest(std::uint64_t bytes);
+    void set_pool(std::uint64_t pool_bytes, bool is_short);
 
     // ---- Input ----
 
@@ -66,6 +71,9 @@ class ClientLimits {
     void limit_large_unauthenticated(Connection& connection);
     // Whether the client must wait for free memory before it sends an argument of this size (upload_queue.h).
     [[nodiscard]] bool must_delay_large_argument(Connection& connection, std::size_t bytes);
+    // Whether it would not fit even if all other clients were closed.
+    [[nodiscard]] bool must_refuse_large_argument(const Connection& connection, std::size_t bytes) const;
+    void close_for_memory(Connection& connection);
     void set_large_argument_bytes(Connection& connection, std::size_t bytes);
     [[nodiscard]] OversizedRequests& oversized() { return oversized_; }
     [[nodiscard]] const OversizedRequests& oversized() const { return oversized_; }
@@ -80,13 +88,13 @@ class ClientLimits {
             check_large_output(session, held);
     }
     void close_for_output(Session& session);
-    // A request has ended that may have had a large reply.
-    void note_reply(const Connection& connection);
-    [[nodiscard]] LargestReply& largest_reply() { return largest_reply_; }
-    [[nodiscard]] const LargestReply& largest_reply() const { return largest_reply_; }
     [[nodiscard]] std::size_t max_bulk_bytes() const;
-    [[nodiscard]] static std::size_t max_output(const Connection& connection) {
-        return connection.known ? kOutputHighWater : kUnauthenticatedBytes;
+    [[nodiscard]] std::size_t max_output(const Connection& connection) const {
+        return connection.known ? high_water(connection) : kUnauthenticatedBytes;
+    }
+    // kOutputHighWater, or less with a small or short pool. A replica's acknowledgements must always be read.
+    [[nodiscard]] std::size_t high_water(const Connection& connection) const {
+        return connection.client_class == ClientClass::replica ? kOutputHighWater : high_water_;
     }
 
     // ---- Time ----
@@ -102,6 +110,9 @@ class ClientLimits {
     static constexpr std::size_t kLargeUnauthenticatedBytes = 16 * 1024;
     static constexpr std::size_t kMaxLargeUnauthenticated = 64;
 
+    static constexpr std::size_t kIdleBytes = sizeof(Session) + 1024 + 16;  // see Session::memory_bytes()
+
+    [[nodiscard]] std::vector<Connection*> largest_first();
     void evict_down_to(std::uint64_t limit);
     void check_large_output(Session& session, std::size_t held);
     [[nodiscard]] const OutputLimit& output_limit(const Session& session) const;
@@ -109,13 +120,14 @@ class ClientLimits {
 
     const Dependencies deps_;
     std::size_t memory_bytes_ = 0;
+    std::size_t transport_bytes_ = 0;  // part of memory_bytes_
+    std::size_t high_water_ = kOutputHighWater;
     std::size_t recent_max_input_ = 0;
     std::size_t recent_max_output_ = 0;
     std::uint64_t cron_at_ = 0;                        // the id at which the next cron() continues
     std::deque<std::uint64_t> large_unauthenticated_;  // ids, the oldest first
     UploadQueue uploads_;
     OversizedRequests oversized_;
-    LargestReply largest_reply_;
 };
 
 }  // namespace keel

@@ -56,6 +56,8 @@ Session& ClientSet::adopt(Accepted accepted) {
     session.unix_socket = accepted.unix_socket;
     session.loopback = accepted.loopback;
     session.tls = tls;
+    session.output.set_bounded(true);
+    connection.output_mark = std::min(connection.output_mark, limits_.high_water(connection));
     connection.refusal = accepted.refusal;
     session.created_ms = session.last_used_ms = clock_.wall_ms();
     if (on_open_) on_open_(session);
@@ -87,8 +89,7 @@ void ClientSet::pushed_to(Session& session) {
 void ClientSet::wake(Session& session) {
     Connection& connection = connection_of(session);
     const bool has_late_reply = session.parked == Parked::no;
-    if (has_late_reply) limits_.note_reply(connection);
-    if (!has_late_reply || session.output.bytes() < ClientLimits::kOutputHighWater) return run_queue_.wake(connection);
+    if (!has_late_reply || session.output.bytes() < limits_.high_water(connection)) return run_queue_.wake(connection);
     session.parked = Parked::output;
     write_queue_.add(connection);  // the writer resumes it
 }
@@ -232,7 +233,7 @@ void ClientSet::free_buried() {
 // What a client did not read may be gigabytes, whose freeing takes tenths of a second.
 void ClientSet::free_output(Connection& connection) {
     constexpr std::size_t kMuch = 1024 * 1024;
-    const std::size_t bytes = std::max(connection.output.memory_bytes(), limits_.largest_reply().release(connection));
+    const std::size_t bytes = connection.output.memory_bytes();
     if (bytes < kMuch) [[likely]]
         return;
     lazy_free_.submit(

@@ -26,16 +26,18 @@ namespace {
 
 constexpr std::size_t kLargeInputBytes = std::size_t{1} << 20;
 
-// A full buffer doubles. Where its spare capacity would then evict keys, this makes it grow by a smaller step first.
-[[gnu::noinline]] void grow_near_maxmemory(PendingInput& input, std::uint64_t maxmemory) {
+// A full buffer doubles. Where the pool has no room for that, it grows by a smaller step. False: there is none for that either.
+[[gnu::noinline]] bool make_room_for_read(PendingInput& input) {
     // The next read, and earlier requests that are still at the front of the buffer.
     const std::size_t needed = input.size() + 3 * TurnBudget::kReadBytes;
-    if (maxmemory == 0 || needed <= input.capacity() || used_memory() + 2 * input.capacity() <= maxmemory) return;
+    if (needed <= input.capacity() || 4 * input.capacity() <= allocatable_bytes()) return true;
     const std::size_t capacity = SmallHeap::usable(needed + needed / 8) - 1;  // a string also allocates its terminator
+    if (capacity > allocatable_bytes() + kLargeInputBytes) return false;
     PendingInput larger;
     std::ranges::copy(input.bytes(), larger.room(capacity));
     larger.filled(input.size());
     input = std::move(larger);
+    return true;
 }
 
 }  // namespace
@@ -208,8 +210,10 @@ void InputReader::read_pending(Connection& connection) {
 }
 
 bool InputReader::receive_pending(Connection& connection) {
-    if (connection.input.size() >= kLargeInputBytes) [[unlikely]]
-        grow_near_maxmemory(connection.input, deps_.settings.memory.max_bytes);
+    if (connection.input.size() >= kLargeInputBytes && !make_room_for_read(connection.input)) [[unlikely]] {
+        deps_.limits.close_for_memory(connection);
+        return false;
+    }
     std::size_t got = 0;
     const bool received = receive(connection, connection.input.room(kReadBytes), kReadBytes, got);
     connection.input.filled(got);

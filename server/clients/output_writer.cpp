@@ -144,10 +144,7 @@ void OutputWriter::write(Connection& connection) {
         return deps_.limits.close_for_output(session);
     std::uint32_t events = 0;
     if (!connection.ending && !connection.ended) events |= EPOLLRDHUP;
-    if (left) {
-        events |= EPOLLOUT;
-        deps_.limits.largest_reply().note_partial_write(connection);
-    }
+    if (left) events |= EPOLLOUT;
     const bool reads = !connection.ended && !session.close_after_reply;
     if (reads) events |= EPOLLIN;
     deps_.sockets.watch(connection, events, share == 0 && left);
@@ -165,12 +162,13 @@ void OutputWriter::note_sent(Connection& connection, std::size_t bytes) {
 // has read half of that.
 void OutputWriter::resume_if_drained(Connection& connection) {
     const std::size_t waits = connection.output.bytes();
+    const std::size_t high_water = deps_.limits.high_water(connection);
     if (connection.parked == Parked::output) {
-        const bool was_full = connection.output_mark >= ClientLimits::kOutputHighWater;
-        if (waits >= (was_full ? ClientLimits::kOutputHighWater / 2 : ClientLimits::kOutputHighWater)) return;
+        const bool was_full = connection.output_mark >= high_water;
+        if (waits >= (was_full ? high_water / 2 : high_water)) return;
         deps_.run_queue.wake(connection);
     }
-    connection.output_mark = std::min(waits + TurnBudget::kConnectionBytes, ClientLimits::kOutputHighWater);
+    connection.output_mark = std::min(waits + TurnBudget::kConnectionBytes, high_water);
 }
 
 }  // namespace keel

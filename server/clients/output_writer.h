@@ -9,7 +9,7 @@
 //   1. Output is written once per event-loop iteration, after all ready requests have run. What the socket does not
 //      accept waits for EPOLLOUT.
 //   2. No further request of a client that does not read its output is executed: it holds at most
-//      ClientLimits::kOutputHighWater plus one reply. Its input is still read, up to client-query-buffer-limit, because
+//      ClientLimits::high_water() plus one reply. Its input is still read, up to client-query-buffer-limit, because
 //      many libraries send a whole pipeline before they read.
 //   3. A client that has shut down its sending side receives all its replies before it is closed. The exception is a
 //      client that blocks or is paused: InputReader and RequestBatch close it, as Redis does.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Requests whose large arguments would exceed maxmemory even in an empty server. Evicting keys for them is useless, so
-// their memory does not count for eviction, and the dispatcher refuses them with OOM if they would store it.
+// the dispatcher refuses them with OOM if they would store it.
 //
 //     receiving: set_held() ── complete: keep_for_batch() ── executed and freed: end_batch()
 #pragma once

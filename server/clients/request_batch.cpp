@@ -169,6 +169,11 @@ std::size_t RequestBatch::parse(Connection& connection, Bytes input) {
         if (!large || *large > deps_.settings.clients.query_buffer_limit_bytes) break;
         run();  // a session that parks now keeps its input as bytes
         if (session.parked != Parked::no || session.closing) break;
+        if (deps_.limits.must_refuse_large_argument(connection, *large)) {
+            parser.refuse(Error{fmt::format(
+                "OOM an argument of {} bytes does not fit into memory-limit. The connection is closed", *large)});
+            continue;
+        }
         if (deps_.limits.must_delay_large_argument(connection, *large)) {
             deps_.dispatcher.wait_for_room(session);
             break;
@@ -252,7 +257,6 @@ template <TraceMode kMode>
                 continue;
             if (session.parked == Parked::no) session.parked = Parked::output;
         }
-        deps_.limits.note_reply(*connection);
         take_back(*connection, running_index() + 1);
         // The client shut down its sending side before the command ran, so no event will report its disconnection.
         if (session.parked == Parked::blocked && session.ended && !session.is_slicing) deps_.sessions.close(session);

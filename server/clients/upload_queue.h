@@ -20,9 +20,11 @@ namespace keel {
 class UploadQueue {
   public:
     static constexpr std::int64_t kPatienceMs = 50;
+    static constexpr std::int64_t kLongPatienceMs = 500;  // when the pool is short, so that a client would be closed
 
     // False: the client has to ask again, soon. `share`: bytes that may be under way together.
-    bool may_begin(std::uint64_t client, std::size_t bytes, std::size_t share, std::int64_t now_ms) {
+    bool may_begin(std::uint64_t client, std::size_t bytes, std::size_t share, std::int64_t now_ms,
+                   std::int64_t patience_ms = kPatienceMs) {
         const auto place = std::find(queue_.begin(), queue_.end(), client);
         if (place != queue_.begin()) {
             if (place == queue_.end()) queue_.push_back(client);
@@ -36,7 +38,7 @@ class UploadQueue {
             queue_.push_back(client);
             first_since_ms_ = now_ms;
         }
-        if (!fits && now_ms - first_since_ms_ < kPatienceMs) return false;
+        if (!fits && now_ms - first_since_ms_ < patience_ms) return false;
         if (!fits) slow_ = under_way_;
         leave(client, now_ms);
         return true;

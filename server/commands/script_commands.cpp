@@ -48,7 +48,12 @@ Status ScriptCommands::run_sha(Context& cx, bool read_only) {
 
 // SCRIPT LOAD script
 Status ScriptCommands::load(Context& cx) {
-    KEEL_TRY(const auto* script, server_.scripting->scripts.get(cx.args.next<Bytes>(), true));
+    static constexpr ErrorText kCacheFull{"OOM loaded scripts take a quarter of the memory pool. Use SCRIPT FLUSH"};
+    script::EvalScripts& scripts = server_.scripting->scripts;
+    const auto source = cx.args.next<Bytes>();
+    const bool is_full = scripts.source_bytes() + scripts.vm_bytes() + source.size() > cx.keyspace.pool.size_bytes / 4;
+    if (is_full && !cx.caller->is_obeyed && scripts.find(script::sha_of(source)) == nullptr) return kCacheFull;
+    KEEL_TRY(const auto* script, scripts.get(source, true));
     cx.reply().bulk(script->name);
     return {};
 }

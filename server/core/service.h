@@ -4,7 +4,7 @@
 // the event loop, CONFIG SET, CONFIG RESETSTAT, disconnects and the memory limit reach it without naming it.
 //
 //     all services:      apply_settings(), cron(), on_disconnect(), reset_counters()
-//     enabled services:  settle(), work(), next_work_us(), uncounted_bytes()
+//     enabled services:  settle(), work(), next_work_us(), data_bytes(), pool_bytes()
 //
 // Invariants:
 //   1. Services are called in their Order, and in the order of their construction within one Order.
@@ -49,8 +49,10 @@ class Service {
     virtual bool work() { return false; }
     // When those two must run even if no input arrives, by the steady clock.
     [[nodiscard]] virtual std::int64_t next_work_us(std::int64_t /*now_us*/) const { return kNeverUs; }
-    // Bounded memory that is not data, so no key is evicted for it. This is on the path of every write under `maxmemory`.
-    [[nodiscard]] virtual std::uint64_t uncounted_bytes() const { return 0; }
+    // Data outside the keys, such as an index, which counts for `maxmemory`. Every request asks for it.
+    [[nodiscard]] virtual std::uint64_t data_bytes() const { return 0; }
+    // Its buffers, for INFO. Memory that neither function reports is still part of the pool, as `other`.
+    [[nodiscard]] virtual std::uint64_t pool_bytes() const { return 0; }
 
   protected:
     void set_enabled(bool is_enabled);
@@ -75,16 +77,18 @@ class Services {
     void settle() const;
     [[nodiscard]] bool work() const;
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
-    [[nodiscard]] std::uint64_t uncounted_bytes() const {
-        std::uint64_t sum = 0;
-        for (const Service* const service : enabled_) sum += service->uncounted_bytes();
-        return sum;
-    }
+    [[nodiscard]] std::uint64_t data_bytes() const { return sum_of(&Service::data_bytes); }
+    [[nodiscard]] std::uint64_t pool_bytes() const { return sum_of(&Service::pool_bytes); }
 
   private:
     friend class Service;
 
     void update_enabled();
+    [[nodiscard]] std::uint64_t sum_of(std::uint64_t (Service::*bytes)() const) const {
+        std::uint64_t sum = 0;
+        for (const Service* const service : enabled_) sum += (service->*bytes)();
+        return sum;
+    }
 
     std::vector<Service*> all_;
     std::vector<Service*> enabled_;

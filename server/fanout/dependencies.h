@@ -22,7 +22,6 @@ struct FanoutDependencies : ClusterDependencies {
     std::function<Session&(int socket)> adopt_client;
     std::function<void(std::uint64_t session_id)> wake_command;  // see SlicedOutput::is_sleeping
     std::function<Status(Session&, const Call&)> check_permissions;
-    std::function<std::size_t()> largest_reply_bytes;
 };
 
 }  // namespace keel

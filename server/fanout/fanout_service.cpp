@@ -75,11 +75,6 @@ void FanoutService::cron() {
 }
 
 // The largest reply, which the server does not count either, may be one of these.
-std::uint64_t FanoutService::uncounted_bytes() const {
-    const std::size_t unsent = sessions_.unsent_bytes();
-    return unsent == 0 ? 0 : unsent - std::min(unsent, deps_.largest_reply_bytes());
-}
-
 void FanoutService::report(MetricSink& out) const {
     out.field("cluster_fanout_requests", counters_.rounds);
     out.field("cluster_fanout_retries", counters_.retries);

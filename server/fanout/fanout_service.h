@@ -48,7 +48,6 @@ class FanoutService final : public Shards, public Service {
     void cron() override;
     void on_disconnect(Session& session) override { sessions_.on_close(session); }
     void reset_counters() override { counters_ = {}; }
-    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
 
   private:
     using RoundId = std::uint64_t;

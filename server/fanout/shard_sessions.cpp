@@ -139,16 +139,7 @@ void ShardSessions::open_local(Session& session) {
     session.authenticated = session.known = true;
 }
 
-void ShardSessions::on_close(const Session& session) {
-    if (links_.erase(session.id) != 0) std::erase(replying_, &session);
-}
-
-std::size_t ShardSessions::count_unsent_bytes() const {
-    std::erase_if(replying_, [this](const Session* one) { return one->rights == idle_user_ && one->output.empty(); });
-    std::size_t bytes = 0;
-    for (const Session* const session : replying_) bytes += session->output.memory_bytes();
-    return bytes;
-}
+void ShardSessions::on_close(const Session& session) { links_.erase(session.id); }
 
 bool ShardSessions::may_act_as_others(const acl::User& user) const {
     if (user.unrestricted()) return true;
@@ -186,7 +177,6 @@ Status ShardSessions::begin_request(Context& cx, Link& link) {
     KEEL_DCHECK(user->name() == link.user->name() || may_act_as_others(*link.user));  // invariant 2
     session.rights = std::move(user);
     session.is_eventual = false;
-    if (std::ranges::count(replying_, &session) == 0) replying_.push_back(&session);
     session.db_index = static_cast<int>(db);
     session.reply.set_protocol(static_cast<int>(protocol));
     link.request = std::make_shared<Request>(*this, session.db_index, std::move(*assignment), payload,

@@ -44,8 +44,6 @@ class ShardSessions {
 
     void open_local(Session& session);
     void on_close(const Session& session);
-    // The parts of a result can be far larger than the result. Like other scratch space, they must not cause evictions.
-    [[nodiscard]] std::size_t unsent_bytes() const { return replying_.empty() ? 0 : count_unsent_bytes(); }
     [[nodiscard]] std::shared_ptr<ShardRequest> request_of(const Context& cx) const;
     [[nodiscard]] std::shared_ptr<ShardRequest> request_of(const Session& session) const;
     // Between BEGIN and END, also with kCoordinatePayload.
@@ -62,13 +60,11 @@ class ShardSessions {
     [[nodiscard]] bool may_act_as_others(const acl::User& user) const;
     [[nodiscard]] Result<std::shared_ptr<const acl::User>> user_for(const Link& link, Bytes name) const;
     Status begin_request(Context& cx, Link& link);
-    std::size_t count_unsent_bytes() const;
 
     const FanoutDependencies& deps_;
     const std::shared_ptr<const acl::User> idle_user_;
     const std::shared_ptr<const acl::User> node_user_;
     std::unordered_map<std::uint64_t, Link> links_;  // by session id
-    mutable std::vector<const Session*> replying_;   // the links that may have a request or output
 };
 
 }  // namespace keel

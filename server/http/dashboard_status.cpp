@@ -46,7 +46,12 @@ void write_totals(const Server& server, JsonWriter& json) {
     json.key("memory").object([&] {
         json.member("used", used_memory());
         json.member("rss", resident_bytes());
-        json.member("max", server.settings.memory.max_bytes);
+        json.member("max", server.settings.memory.wanted_max.bytes);
+        json.member("data", server.evictor.used_bytes());
+        json.member("limit", server.settings.memory.limit_bytes);
+        json.key("pool").object([&] {
+            for (const auto& [name, bytes] : server.memory.pool_use().consumers()) json.member(name, bytes);
+        });
         json.member("policy", eviction_policy_name(server));
     });
     json.key("clients").object([&] {

@@ -12,7 +12,6 @@
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tier.h"
-#include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/number.h"
 #include "protocol/base/words.h"
@@ -127,9 +126,21 @@ std::uint64_t unevictable_bytes(const Server& server, std::uint64_t used) {
     return used - std::min(used, evictable);
 }
 
+void check_pool(const Server& server, Problems& out) {
+    if (!server.memory.guard.was_short()) return;
+    const PoolUse::Consumer largest = server.memory.pool_use().largest();
+    out.push_back(
+        {"memory_short", kWarning,
+         fmt::format("The process has come close to its memory-limit of {}, so clients may have waited or been "
+                     "closed. Data takes {}, and the largest consumer beside it is mem_pool_{}, with {}.",
+                     human_bytes(server.settings.memory.limit_bytes), human_bytes(server.memory.data_bytes()),
+                     largest.name, human_bytes(largest.bytes)),
+         "The log names closed clients. Fix them, raise the limit, or lower maxmemory."});
+}
+
 void check_memory(const Server& server, Problems& out) {
     const std::uint64_t limit = server.settings.memory.max_bytes;
-    const std::uint64_t used = used_memory();
+    const std::uint64_t used = server.evictor.used_bytes();
     if (server.role.is_replica || !is_near_limit(used, limit)) return;
     const std::uint64_t unevictable = unevictable_bytes(server, used);
     if (!is_near_limit(unevictable, limit) || has_many_clean_rows(server)) return;
@@ -431,6 +442,7 @@ std::vector<Problem> current_problems(const Server& server) {
             check_tiered_memory(server, problems);
         else
             check_memory(server, problems);
+        check_pool(server, problems);
         check_namespace_limits(server, problems);
         check_namespace_levels(server, problems);
         check_search_indexes(server, problems);

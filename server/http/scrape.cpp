@@ -39,7 +39,7 @@ void sample_identity(const Server& server, MetricSink& out) {
                1);
     out.sample("redis_config_maxclients", {}, server.settings.clients.max_clients);
     if (!holds_data) return;
-    out.sample("redis_config_maxmemory", {}, server.settings.memory.max_bytes);
+    out.sample("redis_config_maxmemory", {}, server.settings.memory.wanted_max.bytes);
     out.sample("redis_config_repl_backlog_size", {}, server.settings.replication.backlog_bytes);
 }
 

@@ -19,6 +19,12 @@ std::uint64_t above(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0
 std::vector<std::string> findings(const MemoryReport& report, std::size_t clients) {
     const AllocatorFigures& allocator = report.allocator;
     std::vector<std::string> out;
+    if (const PoolUse::Consumer largest = report.pool.largest(); report.was_short) {
+        out.push_back(fmt::format(
+            "Short of memory: the process has come close to its memory-limit of {} within the last minute. Data takes {}, "
+            "and the largest consumer beside it is mem_pool_{}, with {}. INFO memory lists the others.",
+            human_bytes(report.limit), human_bytes(report.counted), largest.name, human_bytes(largest.bytes)));
+    }
     if (static_cast<double>(report.peak) > 1.5 * static_cast<double>(report.used)) {
         out.push_back(fmt::format("Peak memory: {} were in use at some time, {} are now. The allocator may hold on to the "
                                   "difference, so resident memory can look too high; MEMORY PURGE gives it back.",
@@ -52,7 +58,7 @@ std::vector<std::string> findings(const MemoryReport& report, std::size_t client
 }  // namespace
 
 std::string memory_advice(const MemoryReport& report, std::size_t clients) {
-    if (report.used < kTooLittle) {
+    if (report.used < kTooLittle && !report.was_short) {
         return "Too little memory is in use for a diagnosis: this instance is empty or nearly so.\n";
     }
     const auto found = findings(report, clients);

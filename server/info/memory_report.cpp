@@ -29,8 +29,11 @@ double MemoryReport::rss_overhead() const { return ratio(resident, allocator.res
 MemoryReport memory_report(const Server& server) {
     MemoryReport out;
     out.used = used_memory();
-    out.uncounted = server.uncounted_bytes();
     out.counted = server.evictor.used_bytes();
+    out.pool = server.memory.pool_use();
+    out.uncounted = out.used - std::min(out.used, server.memory.data_bytes());
+    out.limit = server.settings.memory.limit_bytes;
+    out.was_short = server.memory.guard.was_short();
     out.peak = std::max(server.stats.peak_memory, out.used);
     out.startup = server.facts.memory_at_start;
     out.resident = resident_bytes();

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "protocol/base/memory_use.h"
+#include "server/memory/pool_use.h"
 
 namespace keel {
 
@@ -33,6 +34,9 @@ struct MemoryReport {
     std::uint64_t site_journal = 0;
     std::uint64_t uncounted = 0;  // for maxmemory
     std::uint64_t counted = 0;
+    std::uint64_t limit = 0;  // of the process
+    PoolUse pool;
+    bool was_short = false;  // MemoryGuard::was_short()
     std::uint64_t stored_stream = 0;  // of the primary, to be applied when the snapshot is loaded
     std::uint64_t read_views = 0;  // a forkless snapshot, and deleted data that it or a sliced command still reads
     std::uint64_t eval_scripts = 0;   // their interpreter and their sources

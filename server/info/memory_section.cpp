@@ -78,6 +78,30 @@ void write_buffers(const MemoryReport& report, std::uint64_t export_bytes, Metri
     out.field("mem_site_journal", report.site_journal);
 }
 
+void write_limit(const Server& server, const PoolUse& pool, MetricSink& out) {
+    const Memory& settings = server.settings.memory;
+    out.size("memory_limit", settings.limit_bytes);
+    out.field("memory_footprint", server.memory.guard.footprint_bytes());
+    out.field("effective_maxmemory", settings.max_bytes);
+    out.field("mem_pool_size", settings.limit_bytes == 0 ? 0 : server.keyspace.pool.size_bytes);
+    out.field("mem_pool_connections", pool.connections);
+    out.field("mem_pool_client_buffers", pool.client_buffers);
+    out.field("mem_pool_replication", pool.replication);
+    out.field("mem_pool_aof", pool.aof);
+    out.field("mem_pool_long_reads", pool.long_reads);
+    out.field("mem_pool_scripts", pool.scripts);
+    out.field("mem_pool_tracking", pool.tracking);
+    out.field("mem_pool_features", pool.features);
+    out.field("mem_pool_other", pool.other);
+    const MemoryGuard::Counters& steps = server.memory.guard.counters;
+    out.field("memory_give_backs", steps.give_backs);
+    out.field("memory_output_pauses", steps.output_pauses);
+    out.field("memory_write_delays", steps.write_delays);
+    out.field("memory_closed_clients", steps.closed_clients);
+    out.field("memory_closed_replicas", steps.closed_replicas);
+    out.field("memory_ceiling_drops", steps.ceiling_drops);
+}
+
 void write_referenced_output(const ClientSet& clients, MetricSink& out) {
     OutputBuffer::ReferencedBytes bytes;
     clients.each([&bytes](const Session& session) {
@@ -96,11 +120,12 @@ void memory(const Server& server, MetricSink& out) {
     out.field("used_memory_peak_time", (is_at_peak ? server.clock.wall_ms() : server.stats.peak_memory_ms) / 1000);
     out.size("total_system_memory", machine_bytes());
     write_scripts(*server.scripting, out);
-    out.size("maxmemory", server.settings.memory.max_bytes);
+    out.size("maxmemory", server.settings.memory.wanted_max.bytes);
     out.field("maxmemory_policy", eviction_policy_name(server));
     write_ratios(report, out);
     out.field("mem_not_counted_for_evict", report.uncounted);
     out.field("mem_counted_for_evict", report.counted);
+    write_limit(server, report.pool, out);
     write_buffers(report, server.cluster ? server.cluster->transfers().buffer_bytes() : 0, out);
     out.field("mem_clients_slaves", report.clients_replica);
     out.field("mem_clients_normal", report.clients_normal);

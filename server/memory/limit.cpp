@@ -17,6 +17,7 @@ constexpr int kKeysOfSmallExcess = 16;
 }  // namespace
 
 Room MemoryLimit::ask() {
+    if (delays_writers_) return Room::coming;
     if (!evictor_.over_limit()) [[likely]]
         return closing_holes_() ? Room::coming : Room::enough;
     if (evictor_.waits_for_background()) {
@@ -42,7 +43,7 @@ bool MemoryLimit::work() {
     room_ = evictor_.make_room(evictor_.slice_us() / 4);
     note(room_);
     is_evicting_ = room_ == Room::coming && evictor_.may_evict() && !evictor_.waits_for_background();
-    if (room_ == Room::enough && closing_holes_()) room_ = Room::coming;
+    if (delays_writers_ || (room_ == Room::enough && closing_holes_())) room_ = Room::coming;
     return is_evicting_;
 }
 

@@ -44,6 +44,10 @@ class MemoryLimit {
     void wait(std::uint64_t session_id) { waiting_.push_back(session_id); }
     [[nodiscard]] bool anyone_waits() const { return !waiting_.empty(); }
 
+    // While the pool is short, no command that takes memory finds room (memory_guard.h).
+    void set_delays_writers(bool on) { delays_writers_ = on; }
+    [[nodiscard]] bool delays_writers() const { return delays_writers_; }
+
     // The end of a turn: evicts for a slice if memory is above the limit. True: there is more to do at once.
     bool work();
     // When work() must run again, even without a request.
@@ -74,7 +78,8 @@ class MemoryLimit {
     std::deque<std::uint64_t> waiting_;
     std::int64_t spent_us_ = 0;  // by commands of this turn
     Room room_ = Room::enough;   // as it was last seen
-    bool is_evicting_ = false;   // the result of the last work()
+    bool delays_writers_ = false;
+    bool is_evicting_ = false;  // the result of the last work()
     std::optional<std::int64_t> exceeded_since_us_;
     std::int64_t exceeded_us_ = 0;  // of stretches that have ended
 };

@@ -142,6 +142,7 @@ void Tracking::remember(std::uint64_t reader, Bytes key) {
     if (read == nullptr) {
         read = new ReadKey{.name = std::string{key}, .generation = generation_, .readers = {}};
         keys_.insert(read, hash);
+        name_bytes_ += key.size();
         ++live_;
     } else if (read->generation != generation_) {
         read->generation = generation_;
@@ -152,7 +153,8 @@ void Tracking::remember(std::uint64_t reader, Bytes key) {
     if (read->readers.size() >= read->look_at) drop_ended_readers(*read);
     read->readers.push_back(reader);
     ++items_;
-    trim();
+    constexpr int kKeysPerRead = 100;
+    trim(kKeysPerRead);
 }
 
 // A key that never changes is read by one short-lived client after the other.
@@ -161,16 +163,21 @@ void Tracking::drop_ended_readers(ReadKey& read) {
     read.look_at = std::max<std::size_t>(2 * read.readers.size(), 64);
 }
 
-void Tracking::trim() {
-    constexpr int kMostAtOnce = 100;
+std::uint64_t Tracking::memory_bytes() const {
+    constexpr std::uint64_t kBytesPerKey = sizeof(ReadKey) + 32;  // with its place in the table, and rounding
+    return keys_.size() * kBytesPerKey + name_bytes_ + items_ * sizeof(std::uint64_t);
+}
+
+void Tracking::trim(int max_keys) {
     const std::uint64_t most = settings_.tracking_table_max_keys;
-    for (int i = 0; most != 0 && live_ > most && i < kMostAtOnce; ++i) {
+    for (int i = 0; ((most != 0 && live_ > most) || memory_bytes() > max_bytes_) && !keys_.empty() && i < max_keys; ++i) {
         key_changed(std::string{keys_.random(random_)->name}, 0);
     }
 }
 
 void Tracking::cron() {
-    trim();
+    constexpr int kKeysPerCall = 1000;
+    trim(kKeysPerCall);
     sweep();
 }
 
@@ -184,6 +191,7 @@ void Tracking::sweep() {
         });
         for (ReadKey* read : old) {
             keys_.erase_item(read, hash_bytes(read->name));
+            name_bytes_ -= read->name.size();
             delete read;
         }
     }
@@ -206,6 +214,7 @@ void Tracking::note(const Effects& effects) {
 
 void Tracking::key_changed(Bytes key, std::uint64_t by) {
     const std::unique_ptr<ReadKey> read{keys_.erase(key, hash_bytes(key))};
+    if (read) name_bytes_ -= key.size();
     if (!read || read->generation != generation_) return;
     --live_;
     items_ -= read->readers.size();

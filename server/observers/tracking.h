@@ -70,6 +70,10 @@ class Tracking {
     // Periodic work: forgets keys beyond tracking-table-max-keys, and those that a flush left behind. Bounded.
     void cron();
 
+    // Beyond this memory, keys are forgotten as they are beyond tracking-table-max-keys.
+    void set_max_bytes(std::uint64_t bytes) { max_bytes_ = bytes; }
+    [[nodiscard]] std::uint64_t memory_bytes() const;
+
     // For INFO.
     [[nodiscard]] std::size_t client_count() const { return count_; }
     [[nodiscard]] std::size_t key_count() const { return live_; }
@@ -101,7 +105,7 @@ class Tracking {
 
     void remember(std::uint64_t reader, Bytes key);
     void drop_ended_readers(ReadKey& read);
-    void trim();
+    void trim(int max_keys);
     void sweep();
     void key_changed(Bytes key, std::uint64_t by);
     void all_changed();
@@ -119,6 +123,8 @@ class Tracking {
     Random& random_;
     std::size_t count_ = 0;  // sessions that track
     Table<ReadKeyTraits> keys_;
+    std::uint64_t name_bytes_ = 0;  // of keys_
+    std::uint64_t max_bytes_ = UINT64_MAX;
     std::uint64_t generation_ = 0;
     std::size_t live_ = 0;     // keys of this generation,
     std::size_t items_ = 0;    //   and their readers

@@ -117,7 +117,7 @@ void Exporter::flush() {
 
 bool Exporter::is_failing() const { return sender_ && sender_->state().is_failing; }
 
-std::uint64_t Exporter::uncounted_bytes() const { return sender_ ? sender_->state().queue_bytes.load() : 0; }
+std::uint64_t Exporter::pool_bytes() const { return sender_ ? sender_->state().queue_bytes.load() : 0; }
 
 void Exporter::report(MetricSink& out) const {
     const BatchSender::State unused;

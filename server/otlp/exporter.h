@@ -41,7 +41,7 @@ class Exporter final : public TraceSink, public Service {
 
     [[nodiscard]] bool is_failing() const;
     // The queue, so that a dead collector evicts no keys.
-    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
+    [[nodiscard]] std::uint64_t pool_bytes() const override;
     void report(MetricSink& out) const;
     void reset_counters() override;
 

@@ -95,15 +95,15 @@ void warn_of_machine(const SettingsView& settings) {
     warn(backlog_problem(settings.network.tcp_backlog));
     warn(overcommit_problem());
     if (!settings.process.disable_thp) warn(huge_pages_problem());
-    warn_of_cgroup_limit(settings.memory.max_bytes);
+    warn_of_cgroup_limit(settings.memory.wanted_max.bytes);
 }
 
 void warn_of_cgroup_limit(std::uint64_t max_memory_bytes) {
     const std::optional<std::uint64_t> limit = max_memory_bytes == 0 ? std::nullopt : cgroup_memory_limit();
     if (!limit || max_memory_bytes <= *limit) return;
     log_warning(
-        "WARNING: maxmemory ({}) is above the memory limit of the server's cgroup ({}). The kernel may kill the server "
-        "before maxmemory-policy applies. Lower maxmemory, or raise the limit of the container or service.",
+        "WARNING: maxmemory ({}) is above the memory limit of the server's cgroup ({}), so it cannot be reached. Set "
+        "maxmemory to auto, or raise the limit of the container or service.",
         max_memory_bytes, *limit);
 }
 

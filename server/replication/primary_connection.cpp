@@ -130,6 +130,7 @@ std::unique_ptr<const Session> PrimaryConnection::describe_as_client() const {
     };
     auto client = std::make_unique<Session>(client_id_);
     client->client_class = ClientClass::primary;
+    client->output.set_bounded(false);
     client->fd = link_->descriptor();
     client->peer_address = address_text(address_of_peer(client->fd));
     client->local_address = address_text(address_of(client->fd));

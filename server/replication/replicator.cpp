@@ -362,6 +362,7 @@ void Replicator::sync(Session& session, const std::string& id, std::uint64_t off
         return;
     }
     session.client_class = ClientClass::replica;
+    session.output.set_bounded(false);
     // A reply, such as NOPERM for an ACK, would corrupt the stream. Only a dual-channel handshake continues after PSYNC.
     if (!replica.is_dual || replica.state != repl::Replica::State::greeting) session.reply_mode = ReplyMode::off;
     parts_->voters.older().read_handshakes();

@@ -311,7 +311,8 @@ struct MaxMemory {
         return server.settings.memory.max_bytes != 0;
     }
     static bool passes_simple(auto& server, const Session& /*session*/, const Call& call) {
-        return !server.evictor.over_limit() && !server.compaction.catching_up() && !call.is_oversized;
+        return !server.evictor.over_limit() && !server.compaction.catching_up() && !call.is_oversized &&
+               !server.memory_limit.delays_writers();
     }
 
     static bool overfills_feed(auto& server, Request& request) {
@@ -329,6 +330,8 @@ struct MaxMemory {
         const Flag flags = request.footprint.flags();
         if (has(flags, Flag::denyoom) || overfills_feed(server, request)) return Need::must;
         if (request.command().name() == "store|done") return Need::may;
+        // Every write fills the buffers of the AOF and the replicas.
+        if (server.memory_limit.delays_writers() && has(flags, Flag::write)) return Need::may;
         // Any write makes its values hot.
         if (server.tier && has(flags, Flag::write | Flag::may_replicate) &&
             server.key_gate.has_cold_value(request.footprint))

@@ -63,6 +63,7 @@ class EvalScripts {
     void reset_evicted() { evicted_ = 0; }
     [[nodiscard]] std::size_t source_bytes() const { return source_bytes_; }
     [[nodiscard]] std::size_t vm_bytes() const { return vm_->bytes(); }
+    void collect_garbage() { vm_->collect_if_grown(); }
 
   private:
     struct ShaHash {

@@ -72,6 +72,7 @@ class Libraries {
     [[nodiscard]] std::size_t function_count() const { return functions_.size(); }
     [[nodiscard]] std::size_t code_bytes() const;
     [[nodiscard]] std::size_t vm_bytes() const { return vm_->bytes(); }
+    void collect_garbage() { vm_->collect_if_grown(); }
 
     // redis.register_function while a library is loaded: its arguments are on the stack.
     int register_function(lua_State* lua);

@@ -149,6 +149,7 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     error_source_.clear();
     running_ = Running{program.name, cx.args.words(), program.is_function, CycleClock::ticks()};
     vm_->begin(running_->since);
+    if (!state_.is_replayed) vm_->set_guaranteed_bytes(vm_->bytes() + PoolRoom::kMinRequestBytes);
     restart_json();
     return {};
 }
@@ -297,7 +298,11 @@ Runner::Called Runner::call(lua_State* lua) {
         }
     }
     if (const Status status = check(call); !status) return refuse(lua, call, status.error()), Called::failed;
-    state_.has_written = state_.has_written || call.command->is(Flag::write);
+    if (!state_.has_written && call.command->is(Flag::write)) {
+        state_.has_written = true;
+        // It should run to its end, but a partial script is better than a killed server.
+        if (!state_.is_replayed) vm_->set_guaranteed_bytes(vm_->bytes() + deps_.keyspace.pool.size_bytes / 8);
+    }
     const std::uint64_t errors_before = session_.reply.errors_written();
     // Short replies accumulate in one chunk, which saves an allocation for each.
     static_cast<void>(session_.output.reserve(kMinReplySpace));

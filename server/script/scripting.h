@@ -17,6 +17,12 @@ struct Scripting {
 
     [[nodiscard]] std::uint64_t vm_bytes() const { return scripts.vm_bytes() + libraries.vm_bytes(); }
 
+    // Not while a script runs.
+    void collect_garbage() {
+        scripts.collect_garbage();
+        libraries.collect_garbage();
+    }
+
     // The flags of a command; of one that runs a script those that the script declares, as far as it does.
     [[nodiscard]] Flag flags_of(const Call& call) {
         return call.command->is(Flag::runs_script) ? flags_of_script(call) : call.command->flags();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "protocol/base/check.h"
+#include "protocol/base/memory_use.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/script/sandbox.h"
 #include "server/script/string_table.h"
@@ -56,6 +57,7 @@ void* Vm::allocate(void* self, void* old, std::size_t old_size, std::size_t size
 
 [[gnu::noinline]] void* Vm::reallocate(void* old, std::size_t old_size, std::size_t size) {
     if (size > old_size && (size > kMostBytes || bytes_ - old_size + size > kMostBytes)) return nullptr;
+    if (size > old_size && bytes_ - old_size + size > guaranteed_bytes_ && size > allocatable_bytes()) return nullptr;
     void* const memory = blocks_.resize(old, old_size, size);
     if (memory != nullptr) bytes_ += size - old_size;
     if (size >= kLargeBlockBytes) [[unlikely]]
@@ -268,6 +270,7 @@ void Vm::kill(lua_State* lua) {
 void Vm::end() {
     if (killing_) set_pace(lua_, on_count, kInstructionsBetweenPauses);
     killing_ = false;
+    guaranteed_bytes_ = UINT64_MAX;
 }
 
 // ---- Garbage ----
@@ -281,6 +284,7 @@ void Vm::pace_collector() {
 
 void Vm::collect_some() {
     constexpr unsigned kRunsBetween = 50;
+    if (bytes_ > 4 * kSmallHeapBytes) collect_if_grown();
     if (++runs_ % kRunsBetween != 0) return;
     pace_collector();
     if (!is_heap_small_) lua_gc(lua_, LUA_GCSTEP, 2);
@@ -289,6 +293,11 @@ void Vm::collect_some() {
 void Vm::collect_all() {
     lua_gc(lua_, LUA_GCCOLLECT, 0);
     blocks_.trim();
+    collected_bytes_ = bytes_;
+}
+
+void Vm::collect_if_grown() {
+    if (bytes_ > 2 * collected_bytes_ + 4 * kSmallHeapBytes) collect_all();
 }
 
 }  // namespace keel::script

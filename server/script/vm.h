@@ -96,6 +96,11 @@ class Vm {
     // Some garbage collection, as much as a run makes necessary.
     void collect_some();
     void collect_all();
+    // Collects all if the heap has grown much since that was last done. Not while a script runs.
+    void collect_if_grown();
+
+    // While the heap is larger than this, an allocation fails if the process has no memory left (allocatable_bytes()).
+    void set_guaranteed_bytes(std::uint64_t bytes) { guaranteed_bytes_ = bytes; }
 
   private:
     static void* allocate(void* self, void* old, std::size_t old_size, std::size_t size);
@@ -108,6 +113,8 @@ class Vm {
 
     lua_State* lua_ = nullptr;
     std::size_t bytes_ = 0;
+    std::uint64_t guaranteed_bytes_ = UINT64_MAX;
+    std::size_t collected_bytes_ = 0;  // after the last collect_all()
     int globals_ = LUA_NOREF;
     int front_ = LUA_NOREF;
     int guard_ = LUA_NOREF;  // the function that protect() calls

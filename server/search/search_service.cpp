@@ -51,7 +51,8 @@ void SearchService::join_cluster(const ClusterDependencies& deps, FanoutService&
     sync_ = std::make_unique<DefinitionSync>(deps, fanout, *shared_);
 }
 
-std::uint64_t SearchService::uncounted_bytes() const { return catalog_->uncounted_bytes(); }
+std::uint64_t SearchService::data_bytes() const { return catalog_->totals().memory_bytes; }
+std::uint64_t SearchService::pool_bytes() const { return catalog_->uncounted_bytes(); }
 std::size_t SearchService::unsupported_count() const { return catalog_->unsupported().all().size(); }
 void SearchService::reset_counters() { catalog_->counters = {}; }
 
@@ -114,7 +115,7 @@ std::int64_t SearchService::next_work_us(std::int64_t now_us) const {
 void SearchService::cron() {
     constexpr std::int64_t kIntervalUs = 500'000;
     constexpr std::int64_t kSliceUs = 1000;
-    if (catalog_->is_empty() && !catalog_->has_work() && uncounted_bytes() == 0) set_enabled(false);
+    if (catalog_->is_empty() && !catalog_->has_work() && pool_bytes() == 0) set_enabled(false);
     if (deps_.role.is_replica || deps_.loading.active()) primary_since_ms_ = deps_.keyspace.now();
     if (sync_ != nullptr) sync_->cron(deps_.own_writes.allows(OwnWrite::ordinary));
     if (catalog_->is_empty() || deps_.loading.active()) return;

@@ -64,7 +64,8 @@ class SearchService final : public Service {
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
     void cron() override;
     void reset_counters() override;
-    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
+    [[nodiscard]] std::uint64_t data_bytes() const override;
+    [[nodiscard]] std::uint64_t pool_bytes() const override;
 
   private:
     [[nodiscard]] search::MemoryState memory_state() const;

@@ -85,16 +85,23 @@ void SiteService::cron() {
     history_growth_.sample(now_us, site_->history().memory_bytes());
 }
 
-std::uint64_t SiteService::uncounted_bytes() const {
+// While a site is absent, what is kept for it grows with the writes, and so counts as data.
+std::uint64_t SiteService::data_bytes() const {
     constexpr std::int64_t kMaxLagMs = 10'000;  // an idle group lags by up to three heartbeats
     if (!is_active()) return 0;
     const sites::Group& group = site_->group();
     const bool is_current =
         links_ && links_->are_all_up() && sites::ms_of(group.newest()) - sites::ms_of(group.stable()) < kMaxLagMs;
+    if (is_current) return 0;
+    const std::uint64_t kept = site_->history().memory_bytes() + site_->journal().memory_bytes();
+    return kept - std::min(kept, spill_->pending_bytes());
+}
+
+std::uint64_t SiteService::pool_bytes() const {
+    if (!is_active()) return 0;
     const sites::History& history = site_->history();
     const std::uint64_t buffers = spill_->buffer_bytes() + (links_ ? links_->buffer_bytes() : 0);
-    return buffers + history.retired_bytes() +
-           (is_current ? history.memory_bytes() + site_->journal().memory_bytes() : spill_->pending_bytes());
+    return buffers + history.retired_bytes() + history.memory_bytes() + site_->journal().memory_bytes() - data_bytes();
 }
 
 sites::SiteTasks& SiteService::tasks() {

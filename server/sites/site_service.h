@@ -53,7 +53,8 @@ class SiteService final : public Service {
     void cron() override;
     // Memory that is about to be freed: buffers, records on their way to disk, and while all sites keep up, the journal and
     // the history.
-    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
+    [[nodiscard]] std::uint64_t data_bytes() const override;
+    [[nodiscard]] std::uint64_t pool_bytes() const override;
 
     // Of the last SITE JOIN, if the sponsor may have admitted it without a reply; otherwise 0.
     sites::SiteId unanswered_join_id = 0;

@@ -219,9 +219,6 @@ void Tier::check_timeouts() {
 
 cold::DiskEviction Tier::disk_eviction() const {
     const tier::Pressure now = pressure();
-    const std::int64_t excess = now.used_bytes - now.max_bytes;
-    if (excess > now.headroom() && signed_bytes(deps_.client_bytes()) >= std::max(excess, now.max_bytes / 4))
-        return cold::DiskEviction::never;
     const bool takes_values = shared_.settings.tier.mode == TierMode::disk && !now.is_disk_failing;
     // Entries alone: with tier-mode compress, cold_bytes includes blobs.
     const double entry_bytes = static_cast<double>(cold::usage.disk.keys) * cooler_.bytes_per_key();
@@ -458,7 +455,7 @@ std::uint64_t Tier::spare_bytes() const {
     return static_cast<std::uint64_t>(std::max<std::int64_t>(bytes, 0));
 }
 
-std::uint64_t Tier::uncounted_bytes() const {
+std::uint64_t Tier::pool_bytes() const {
     const std::uint64_t shared = cold::usage.buffer_bytes;
     if (!disk_) return shared;
     return shared + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();

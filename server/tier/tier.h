@@ -35,7 +35,6 @@ class Tier final : public cold::Store, public Service {
         KeyGate& key_gate;
         Reclaimer& reclaimer;
         MemoryLimit& memory_limit;
-        std::function<std::uint64_t()> client_bytes;  // the memory of client buffers
     };
 
     explicit Tier(Dependencies deps);
@@ -77,7 +76,7 @@ class Tier final : public cold::Store, public Service {
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
     void cron() override;
     void reset_counters() override { shared_.counters = {}; }
-    [[nodiscard]] std::uint64_t uncounted_bytes() const override;
+    [[nodiscard]] std::uint64_t pool_bytes() const override;
 
     // ---- cold::Store
 

@@ -23,7 +23,7 @@ class LetterService final : public Service {
     }
     void cron() override { calls_ += static_cast<char>(letter_ - 'a' + 'A'); }
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override { return now_us + letter_; }
-    [[nodiscard]] std::uint64_t uncounted_bytes() const override { return 10; }
+    [[nodiscard]] std::uint64_t pool_bytes() const override { return 10; }
 
     std::function<bool()> on_work = [] { return false; };
 
@@ -58,7 +58,7 @@ TEST_CASE_METHOD(ThreeServices, "services: a disabled one gets only the periodic
     a.set_enabled(false);
     CHECK(run() == "cdACD");
     CHECK(services.next_work_us(1000) == 1000 + 'c');
-    CHECK(services.uncounted_bytes() == 20);
+    CHECK(services.pool_bytes() == 20);
     a.set_enabled(true);
     CHECK(run() == "acdACD");
     CHECK(services.next_work_us(1000) == 1000 + 'a');

@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/memory_accounts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "conf/memory_sizes.h"
+#include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/key_index.h"
+#include "datatypes/keyspace/namespaces.h"
+#include "protocol/base/log.h"
+#include "protocol/base/memory_cgroup.h"
+#include "protocol/base/number.h"
+#include "replication/node.h"
+#include "server/cluster/cluster_node.h"
+#include "server/script/scripting.h"
+#include "server/server.h"
+
+namespace keel {
+
+namespace {
+
+constexpr std::uint64_t kKernelBytesPerSocket = 4096;  // without its buffers
+constexpr std::uint64_t kBytesPerPageTableByte = 512;
+constexpr std::int64_t kCountingSliceUs = 250;
+
+std::uint64_t excess_over(std::uint64_t bytes, std::uint64_t others) { return bytes - std::min(bytes, others); }
+
+}  // namespace
+
+MemoryAccounts::MemoryAccounts(Server& server) : guard(*this, server.settings.memory, server.clock), server_(server) {}
+
+// ---- Data
+
+std::uint64_t MemoryAccounts::bytes_besides_keys() const {
+    return server_.facts.memory_at_start + server_.keyspace.ages.reuse.memory_bytes() + key_index_bytes_ +
+           server_.scripting->libraries.code_bytes() + server_.services.data_bytes();
+}
+
+std::uint64_t MemoryAccounts::estimated_key_bytes() const {
+    return excess_over(used_memory(), named_pool_use().total() + bytes_besides_keys());
+}
+
+std::uint64_t MemoryAccounts::data_bytes() const {
+    const Namespaces* const accounts = server_.keyspace.accounts();
+    if (accounts == nullptr) return bytes_besides_keys() + estimated_key_bytes();
+    const std::uint64_t live = bytes_besides_keys() + accounts->bytes();
+    // The Evictor waits for these instead of evicting. Their figure is only an upper bound.
+    const std::uint64_t freeing = server_.keyspace.bytes_being_freed();
+    return freeing == 0 ? live : live + std::min(freeing, excess_over(used_memory(), live));
+}
+
+void MemoryAccounts::configure_keyspace() {
+    Keyspace& keyspace = server_.keyspace;
+    const bool was_counting = keyspace.accounts() != nullptr;
+    const std::uint64_t estimate = was_counting ? 0 : estimated_key_bytes();
+    keyspace.configure_namespaces(server_.settings);
+    if (was_counting || keyspace.accounts() == nullptr) return;
+    keyspace.accounts()->assume_bytes(estimate);
+    if (counts_keys_in_background()) keyspace.accounts()->scan_few_keys();
+}
+
+// With namespaces, NamespaceLimits runs the scan.
+bool MemoryAccounts::counts_keys_in_background() const {
+    const Keyspace& keyspace = server_.keyspace;
+    return keyspace.accounts() != nullptr && keyspace.namespaces() == nullptr && keyspace.accounts()->is_scanning();
+}
+
+// ---- The pool
+
+PoolUse MemoryAccounts::named_pool_use() const {
+    const Server& server = server_;
+    const script::Scripting& scripting = *server.scripting;
+    PoolUse use;
+    use.connections = server.clients.idle_bytes();
+    use.client_buffers = excess_over(server.clients.memory_bytes(), use.connections);
+    // A block that the buffers share with each other or with a key counts once.
+    const std::uint64_t buffers = stream_buffer_bytes(server);
+    use.aof = std::min(server.append_log.memory_bytes(), buffers);
+    use.replication = buffers - use.aof;
+    use.long_reads = server.keyspace.views.extra_bytes();
+    use.scripts = scripting.vm_bytes() + scripting.scripts.source_bytes();
+    use.tracking = server.tracking.memory_bytes();
+    use.features = server.services.pool_bytes() + (server.cluster ? server.cluster->transfers().buffer_bytes() : 0);
+    return use;
+}
+
+PoolUse MemoryAccounts::pool_use() const {
+    PoolUse use = named_pool_use();
+    use.other = excess_over(used_memory(), data_bytes() + use.total());
+    return use;
+}
+
+bool MemoryAccounts::has_room_for_connection() const {
+    constexpr std::size_t kAlwaysAccepted = 128;
+    const ClientSet& clients = server_.clients;
+    if (clients.count() < kAlwaysAccepted) return true;
+    const std::uint64_t bytes = clients.idle_bytes() + clients.count() * kKernelBytesPerSocket;
+    return bytes < server_.keyspace.pool.size_bytes / 2 || !guard.restrictions().gives_back;
+}
+
+// ---- The footprint
+
+// Each page fault since the fork has either added a page to this process, or left the old one to the child. That overcounts
+// pages that are freed and touched again, so the child's own reports replace the older part of the estimate.
+void MemoryAccounts::measure_child() {
+    if (!server_.keyspace.beside_child()) {
+        child_.own_bytes = 0;
+        child_.at_report = sample_;  // the last one before a fork
+        return;
+    }
+    guard.watch();
+    if (std::exchange(child_.fork, server_.keyspace.forks()) != server_.keyspace.forks()) {
+        child_.shared_bytes = sample_.anonymous_bytes;
+        child_.reported_bytes = 0;
+        child_.before_report = child_.at_report;
+    }
+    const std::uint64_t reported = server_.source.figures().copied_bytes;
+    if (std::exchange(child_.reported_bytes, reported) != reported)
+        child_.before_report = std::exchange(child_.at_report, sample_);
+    const FootprintSample& before = child_.before_report;
+    const std::uint64_t since =
+        excess_over(sample_.faulted_bytes - before.faulted_bytes + before.anonymous_bytes, sample_.anonymous_bytes);
+    child_.own_bytes = std::max(reported, std::min(reported + since, child_.shared_bytes));
+}
+
+// Memory that is allocated but untouched, or swapped out, can become resident at any time.
+std::uint64_t MemoryAccounts::measure_footprint() {
+    sample_ = sampler_.sample();
+    measure_child();
+    const std::uint64_t own = std::max(sample_.anonymous_bytes, used_memory());
+    const std::uint64_t page_tables = own / kBytesPerPageTableByte * (child_.own_bytes == 0 ? 1 : 2);
+    return own + child_.own_bytes + page_tables + server_.clients.count() * kKernelBytesPerSocket + socket_bytes_;
+}
+
+void MemoryAccounts::follow_machine() {
+    constexpr std::int64_t kEveryUs = 1'000'000;
+    Memory& memory = server_.config.edit(server_.settings.memory);
+    const std::int64_t now_us = server_.clock.steady_us();
+    if (memory.available_bytes == 0 || now_us < next_machine_look_us_) return;
+    next_machine_look_us_ = now_us + kEveryUs;
+    const std::optional<std::uint64_t> available = available_memory_limit();
+    if (!available || std::exchange(memory.available_bytes, *available) == *available) return;
+    if (memory.wanted_limit.is_auto) log_notice("The memory limit has changed to {}", human_bytes(*available));
+    derive_sizes();
+    server_.apply_settings();
+}
+
+void MemoryAccounts::derive_sizes() { derive_memory_sizes(server_.config.edit(server_.settings.memory)); }
+
+// ---- Time
+
+bool MemoryAccounts::work() {
+    if (counts_keys_in_background()) [[unlikely]]
+        server_.keyspace.accounts()->scan(server_.clock, kCountingSliceUs);
+    if (server_.keyspace.beside_child()) guard.watch();
+    return guard.work();
+}
+
+std::int64_t MemoryAccounts::next_work_us(std::int64_t now_us) const {
+    return counts_keys_in_background() ? now_us : guard.next_work_us();
+}
+
+void MemoryAccounts::cron() {
+    follow_machine();
+    key_index_bytes_ = 0;
+    for (int db = 0; db < server_.keyspace.count(); ++db) {
+        if (const auto& index = server_.keyspace.db(db).key_index()) key_index_bytes_ += index->memory_bytes();
+    }
+    // In a cgroup of its own, the socket buffers are the server's. Reading them is costly, so only near the limit.
+    const Memory& memory = server_.settings.memory;
+    const bool is_near = memory.wanted_limit.is_auto && guard.footprint_bytes() > memory.limit_bytes / 2;
+    socket_bytes_ = is_near ? cgroup_socket_bytes() : 0;
+    guard.look();
+}
+
+// ---- The steps
+
+MemoryGuard::Holders MemoryAccounts::holders() const {
+    const PoolUse use = named_pool_use();
+    const std::uint64_t holes = excess_over(sample_.anonymous_bytes, used_memory());
+    return {.client_bytes = use.client_buffers + socket_bytes_,
+            .replica_bytes = server_.replicator.node().replicas().held_bytes(),
+            .draining_bytes = use.aof + use.long_reads + child_.own_bytes,
+            .hole_bytes = server_.compaction.running() ? holes : 0,
+            .freeing_bytes = server_.keyspace.bytes_being_freed()};
+}
+
+void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
+    const std::uint64_t pool = restrictions.pool_bytes;
+    server_.keyspace.pool.size_bytes = pool;
+    server_.tracking.set_max_bytes(restrictions.gives_back ? pool / 32 : pool / 4);
+    server_.clients.set_pool(pool, restrictions.pauses_output);
+    server_.memory_limit.set_delays_writers(restrictions.delays_writers);
+
+    Memory& memory = server_.config.edit(server_.settings.memory);
+    const bool had_max = memory.max_bytes != 0;
+    memory.ceiling_bytes = restrictions.ceiling_bytes;
+    derive_sizes();
+    if (had_max != (memory.max_bytes != 0)) server_.apply_settings();
+    if (std::exchange(was_full_, guard.is_full()) || !was_full_) return;
+    log_warning(
+        "The data has filled memory-limit ({}), so maxmemory-policy applies from {} on. Raise the limit, delete keys, "
+        "or "
+        "set maxmemory to auto, which leaves room for clients",
+        human_bytes(memory.limit_bytes), human_bytes(memory.max_bytes));
+}
+
+void MemoryAccounts::give_back() {
+    server_.compaction.hurry();
+    server_.tracking.cron();
+    server_.scripting->collect_garbage();
+}
+
+void MemoryAccounts::purge() {
+    if (allocator_figures().dirty > guard.margin_bytes() / 16) static_cast<void>(purge_allocator());
+}
+
+std::uint64_t MemoryAccounts::close_clients(std::uint64_t bytes) { return server_.clients.close_largest(bytes); }
+
+bool MemoryAccounts::disconnect_replica() { return server_.replicator.node().replicas().drop_for_memory(); }
+
+}  // namespace keel

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: BSD-3-Clause
+//
+// Says who holds the server's memory, and carries out the steps of the MemoryGuard.
+//
+//     footprint ─┬─ allocated ─┬─ data: counted upwards, and compared with `maxmemory`
+//                │             `─ pool: all the rest, by consumer (memory/pool_use.h)
+//                `─ holes, free pages, the pages of a forked child, and the kernel's memory for sockets and page tables
+//
+// Invariant: nothing that a read allocates is data.
+#pragma once
+
+#include <cstdint>
+
+#include "protocol/base/footprint.h"
+#include "server/memory/memory_guard.h"
+#include "server/memory/pool_use.h"
+
+namespace keel {
+
+struct Server;
+
+class MemoryAccounts final : public MemoryGuard::Host {
+  public:
+    explicit MemoryAccounts(Server& server);
+
+    // The memory of an empty server, the keys, the indexes and the functions. O(1)
+    [[nodiscard]] std::uint64_t data_bytes() const override;
+    [[nodiscard]] PoolUse pool_use() const;
+    // Whether one more idle connection is within the connections' half of the pool.
+    [[nodiscard]] bool has_room_for_connection() const;
+
+    // Counts the keys if `maxmemory` or a namespace needs that.
+    void configure_keyspace();
+    bool work();
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const;
+    void cron();
+
+    MemoryGuard guard;
+
+  private:
+    [[nodiscard]] std::uint64_t measure_footprint() override;
+    [[nodiscard]] MemoryGuard::Holders holders() const override;
+    void restrict(const MemoryGuard::Restrictions& restrictions) override;
+    void give_back() override;
+    void purge() override;
+    std::uint64_t close_clients(std::uint64_t bytes) override;
+    bool disconnect_replica() override;
+
+    [[nodiscard]] PoolUse named_pool_use() const;
+    [[nodiscard]] std::uint64_t bytes_besides_keys() const;
+    [[nodiscard]] std::uint64_t estimated_key_bytes() const;
+    [[nodiscard]] bool counts_keys_in_background() const;
+    void measure_child();
+    void follow_machine();
+    void derive_sizes();
+
+    // What a forked child has last reported of its own pages, and the parent's sample at the report before that.
+    struct Child {
+        std::uint64_t fork = 0;  // Keyspace::forks()
+        std::uint64_t shared_bytes = 0;
+        std::uint64_t reported_bytes = 0;
+        FootprintSample at_report;
+        FootprintSample before_report;
+        std::uint64_t own_bytes = 0;
+    };
+
+    Server& server_;
+    FootprintSampler sampler_;
+    FootprintSample sample_;
+    Child child_;
+    std::uint64_t socket_bytes_ = 0;
+    std::uint64_t key_index_bytes_ = 0;  // as of the last cron()
+    std::int64_t next_machine_look_us_ = 0;
+    bool was_full_ = false;
+};
+
+}  // namespace keel
