@@ -40,7 +40,7 @@ inline constexpr MetricSection kMetricSections[] = {
     {"### With voters", "", catalog::kWithVoters},
     {"## consistency", "See [Consistency levels](../guides/consistency.md).", catalog::kConsistency},
     {"## sites", "See [Active-active](../guides/active-active.md).", catalog::kSites},
-    {"## settings", "See [Settings that must match](../guides/matching-settings.md).", catalog::kComparedSettings},
+    {"## settings", "See [Settings that must match](matching-settings.md).", catalog::kComparedSettings},
     {"## cpu", "", catalog::kCpu},
     {"## sentinel", "", catalog::kSentinel},
     {"## modules", "", catalog::kModules},

@@ -144,7 +144,7 @@ inline constexpr Metric kMemory[] = {
     gauge("number_of_cached_scripts", "redis_number_of_cached_scripts"),
     gauge("number_of_functions", "redis_number_of_functions"),
     gauge("number_of_libraries", "redis_number_of_libraries"),
-    describe("An upper bound of the buffers of [atomic slot migrations](../guides/slot-migration.md) from this "
+    describe("An upper bound of the buffers of [atomic slot migrations](../guides/keel-cluster.md) from this "
              "node. They do not count against `maxmemory`"),
     gauge("mem_cluster_slot_export", "keel_mem_cluster_slot_export_bytes"),
     info_only("mem_cluster_slot_migration_output_buffer"),

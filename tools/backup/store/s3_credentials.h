@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// Selects the source of the S3 credentials, and renews them. docs/guides/backup-s3.md has the order of the sources.
+// Selects the source of the S3 credentials, and renews them. docs/reference/keel-backup.md has the order of the sources.
 //
 // Invariants:
 //   1. The source is selected once. If it fails, no other is tried, because that would be another identity.
