@@ -27,4 +27,4 @@ EXPOSE 6379
 COPY packaging/healthcheck /usr/local/bin/keel-healthcheck
 HEALTHCHECK --interval=10s --timeout=9s --start-period=60s CMD ["keel-healthcheck"]
 ENTRYPOINT ["keel-server"]
-CMD ["--protected-mode", "no"]
+CMD ["--protected-mode", "no", "--maxmemory", "auto"]

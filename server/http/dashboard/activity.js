@@ -46,7 +46,7 @@ const CHARTS = [
         formatValue: format.bytes,
         formatAxis: format.bytes,
         steps: BINARY_STEPS,
-        caption: ({memory}) => memory.max ? `${format.percent(memory.used / memory.max)} of maxmemory` : "no limit",
+        caption: ({memory}) => memory.max ? `${format.percent(memory.data / memory.max)} of maxmemory` : "no maxmemory",
     },
     {
         id: "clients",

@@ -12,6 +12,7 @@ import {showConnecting, showFailure, showLive, showPaused} from "./connection.js
 import {setChildren} from "./dom.js";
 import {Namespaces} from "./namespaces.js";
 import {Poller} from "./poller.js";
+import {Pool} from "./pool.js";
 import {showProblems} from "./problems.js";
 import {Replication} from "./replication.js";
 import {Requests} from "./requests.js";
@@ -28,6 +29,7 @@ const TABLES_INTERVAL_MS = 5000;
 
 const activity = new Activity();
 const namespaces = new Namespaces();
+const pool = new Pool();
 const replication = new Replication();
 const requests = new Requests();
 const search = new Search();
@@ -62,6 +64,7 @@ function onStatus(status) {
     showLive();
     showSummary(status);
     activity.update(status);
+    pool.update(status);
     namespaces.update(status);
     search.update(status);
     tiers.update(status);
