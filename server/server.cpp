@@ -32,6 +32,7 @@
 #include "server/net/tls_channel.h"
 #include "server/otlp/exporter.h"
 #include "server/process/version.h"
+#include "server/request/read_budget.h"
 #include "server/script/scripting.h"
 #include "server/search/search_service.h"
 #include "server/sentinel/sentinel_node.h"
@@ -260,6 +261,7 @@ void Server::reset_statistics() {
     services.reset_counters();
     keyspace.views.forced_reads = 0;
     keyspace.expiry_lag.reset();
+    sliced_replies.budget().counters = {};
     lazy_free.reset_freed();
     scripting->scripts.reset_evicted();
     memory_limit.reset_exceeded();

@@ -24,6 +24,7 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/core/steps.h"
+#include "datatypes/keyspace/pool_room.h"
 
 namespace keel {
 
@@ -35,6 +36,11 @@ enum class ReadRole : std::uint8_t { local, nested_coordinator, coordinator };
 
 inline constexpr ErrorText kNoMemoryForRead{
     "OOM The command needs more memory than is free within 'memory-limit'. Ask for fewer results at a time"};
+
+// Whether a read that holds so much must not allocate more.
+[[nodiscard]] inline bool exceeds_pool(std::uint64_t held_bytes) {
+    return held_bytes > PoolRoom::kMinRequestBytes && PoolRoom::free_bytes() <= PoolRoom::kMinRequestBytes;
+}
 
 struct SlicedOutput {
     Reply& reply;                 // for the elements, or the raw bytes of a bulk string; the header is added at the end
@@ -50,6 +56,7 @@ struct SlicedOutput {
     ReadRole role = ReadRole::local;
     bool can_restart = false;
     bool is_queued = false;
+    std::size_t copied_bytes = 0;  // the old values that writers have saved for it
 
     void append_to_bulk(Bytes bytes) {
         reply.raw(bytes);

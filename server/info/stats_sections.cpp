@@ -6,6 +6,7 @@
 #include "replication/node.h"
 #include "server/info/sections.h"
 #include "server/otlp/exporter.h"
+#include "server/request/read_budget.h"
 #include "server/server.h"
 
 namespace keel::info {
@@ -61,6 +62,10 @@ void write_forks(const Server& server, MetricSink& out) {
     out.field("total_fork_failures", server.source.fork_failures());
     out.field("total_sliced_commands", server.stats.sliced_commands);
     out.field("total_sliced_commands_cancelled", server.stats.sliced_commands_cancelled);
+    const ReadBudget& budget = server.sliced_replies.budget();
+    out.field("queued_sliced_commands", budget.queued_count());
+    out.field("total_sliced_commands_queued", budget.counters.queued);
+    out.field("total_sliced_commands_oom", budget.counters.failed);
     out.field("total_worker_queries", server.stats.worker_queries);
     out.field("total_write_delays", server.stats.write_delays);
     out.field("total_forced_reads", server.keyspace.views.forced_reads);

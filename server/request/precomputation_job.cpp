@@ -48,6 +48,7 @@ void PrecomputationJob::run_slice(SlicePacer& pacer, std::int64_t slice_us) {
     };
     const std::int64_t idle_before = idle_balance_of_loop();
     if (!memory_.measure([&] { return pacer.run(step, slice_us); })) state_ = State::done;
+    if (state_ == State::done) share_.reset();
     memory_.add(idle_before - idle_balance_of_loop());
     views_.retained_bytes -= std::exchange(held_bytes_, memory_.bytes());
     views_.retained_bytes += held_bytes_;
@@ -59,9 +60,14 @@ bool PrecomputationJob::is_for(const Context& cx, KeyReader find) const {
            std::ranges::all_of(inputs_, [find](const Input& input) { return input.is_current(find); });
 }
 
-void PrecomputationJob::give_up() {
-    static_cast<void>(release());
-    state_ = State::too_large;
+bool PrecomputationJob::admit_slice(ReadBudget& budget, std::uint64_t session_id) {
+    if (!share_) share_.emplace(budget, session_id);
+    const ReadBudget::Verdict verdict = share_->ask({.bytes = held_bytes_, .delays_writer = has_waiting_writer_});
+    if (verdict == ReadBudget::Verdict::fail) {
+        static_cast<void>(release());
+        state_ = State::too_large;
+    }
+    return verdict == ReadBudget::Verdict::run;
 }
 
 bool PrecomputationJob::has_given_up(const Context& cx) const {
@@ -90,6 +96,7 @@ bool PrecomputationJob::stop_delaying_writers() {
 
 void PrecomputationJob::spoil() {
     state_ = State::spoiled;
+    share_.reset();
     for (Input& input : inputs_) input.unpin();
 }
 

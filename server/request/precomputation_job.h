@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -18,6 +19,7 @@
 #include "datatypes/command/precomputation.h"
 #include "protocol/base/memory_meter.h"
 #include "protocol/base/slice_pacer.h"
+#include "server/request/read_budget.h"
 
 namespace keel {
 
@@ -36,9 +38,9 @@ class PrecomputationJob {
     void run_slice(SlicePacer& pacer, std::int64_t slice_us);
     // Whether it is for this request, and `find` returns the values that it reads.
     [[nodiscard]] bool is_for(const Context& cx, KeyReader find) const;
-    [[nodiscard]] std::uint64_t held_bytes() const { return held_bytes_; }
-    // Frees its memory. Its request must fail.
-    void give_up();
+    // For a client's job, before each slice. False: it waits for memory, or has given up, and its request must fail.
+    [[nodiscard]] bool admit_slice(ReadBudget& budget, std::uint64_t session_id);
+    [[nodiscard]] bool waits_for_memory() const { return share_ && share_->is_stopped(); }
     [[nodiscard]] bool has_given_up(const Context& cx) const;
     // Ends the job. The result is freed in the background when its last owner drops it.
     [[nodiscard]] std::shared_ptr<Precomputation> release();
@@ -72,7 +74,8 @@ class PrecomputationJob {
     std::unique_ptr<Precomputation> computation_;
     Steps steps_;
     MemoryMeter memory_;
-    std::uint64_t held_bytes_ = 0;  // its part of ReadViewState::retained_bytes
+    std::optional<ReadBudget::Share> share_;  // only while it is running
+    std::uint64_t held_bytes_ = 0;            // its part of ReadViewState::retained_bytes
     std::uint64_t ticks_ = 0;
     State state_ = State::running;
     bool has_started_ = false;

@@ -7,7 +7,6 @@
 #include "conf/settings/observation.h"
 #include "server/core/stream_share.h"
 #include "server/request/precomputation_job.h"
-#include "server/request/read_budget.h"
 #include "server/server.h"
 
 namespace keel {
@@ -216,9 +215,10 @@ void Precomputations::run_slices() {
 }
 
 void Precomputations::advance(Slot& slot, std::int64_t slice_us) {
-    if (slot.is_running()) slot.job->run_slice(slot.pacer, slice_us);
-    // Writers of its inputs wait for it, so it does not pause for memory.
-    if (&slot == &client_ && slot.is_running() && ReadBudget::exceeds_pool(slot.job->held_bytes())) slot.job->give_up();
+    const auto has_memory = [&] {
+        return &slot == &stream_ || slot.job->admit_slice(server_.sliced_replies.budget(), slot.session_id);
+    };
+    if (slot.is_running() && has_memory()) slot.job->run_slice(slot.pacer, slice_us);
     if (slot.is_running()) return;
     resume_request(slot);
     if (slot.job && slot.job->state() == PrecomputationJob::State::spoiled) return clear(slot);
@@ -257,8 +257,10 @@ void Precomputations::clear(Slot& slot) {
 }
 
 std::int64_t Precomputations::next_slice_us() const {
-    const auto next_us = [](const Slot& slot) -> std::int64_t {
+    constexpr std::int64_t kMemoryPollUs = 1000;
+    const auto next_us = [this](const Slot& slot) -> std::int64_t {
         if (slot.session == nullptr) return kNeverUs;
+        if (slot.is_running() && slot.job->waits_for_memory()) return server_.clock.steady_us() + kMemoryPollUs;
         if (slot.is_running()) return slot.pacer.next_us();
         return slot.expires_us == kNeverUs ? 0 : slot.expires_us;
     };

@@ -25,10 +25,6 @@ std::uint64_t ReadBudget::limit_bytes() const {
 
 std::uint64_t ReadBudget::held_bytes() const { return keyspace_.views.retained_bytes + received_bytes_; }
 
-bool ReadBudget::exceeds_pool(std::uint64_t held_bytes) {
-    return held_bytes > PoolRoom::kMinRequestBytes && PoolRoom::free_bytes() <= PoolRoom::kMinRequestBytes;
-}
-
 // Other consumers may have taken the pool.
 std::uint64_t ReadBudget::available_limit_bytes() const {
     const std::uint64_t limit = limit_bytes();

@@ -90,8 +90,6 @@ class ReadBudget {
     [[nodiscard]] std::uint64_t held_bytes() const;
     [[nodiscard]] std::size_t queued_count() const { return queued_count_; }
     [[nodiscard]] std::size_t stopped_count() const { return queued_count_ + paused_count_; }
-    // Whether a command that holds so much must not allocate more.
-    [[nodiscard]] static bool exceeds_pool(std::uint64_t held_bytes);
 
     // In each event-loop iteration while a command is stopped. It wakes new leaders, and now and then all queued commands,
     // which have time limits.

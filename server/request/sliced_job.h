@@ -104,7 +104,7 @@ class SlicedReplies::Job final : public ValuePin {
 
     [[nodiscard]] ReadBudget::Usage usage() const {
         return {.role = output_.role,
-                .bytes = held_bytes_,
+                .bytes = held_bytes_ + output_.copied_bytes,
                 .received_bytes = output_.received_bytes,
                 .can_restart = output_.can_restart,
                 .is_waiting = output_.is_waiting,

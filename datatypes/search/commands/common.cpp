@@ -45,10 +45,12 @@ Steps run_attempts(Execution& execution, const QueryAttempt& attempt, Reply& rep
 Steps run_in_slices(Execution execution, QueryAttempt attempt, SlicedOutput& out) {
     for (Steps steps = run_attempts(execution, attempt, out.reply); steps.step();) {
         out.is_waiting = execution.is_waiting();
+        out.copied_bytes = execution.shared_reader() != nullptr ? execution.reader().copied_bytes() : 0;
         co_await kEndOfStep;
         if (!out.is_queued) continue;
         steps = run_attempts(execution, attempt, out.reply);
         execution.abandon();
+        out.copied_bytes = 0;
         out.reply.output().clear();
         while (out.is_queued && execution.may_wait()) {
             out.is_waiting = out.is_sleeping = true;
@@ -62,9 +64,7 @@ Steps run_in_slices(Execution execution, QueryAttempt attempt, SlicedOutput& out
 void run_at_once(Execution& execution, const QueryAttempt& attempt, Reply& reply) {
     const std::uint64_t bytes_before = malloced_bytes();
     for (Steps steps = run_attempts(execution, attempt, reply); steps.step();) {
-        const bool is_pool_full = PoolRoom::free_bytes() <= PoolRoom::kMinRequestBytes;
-        if (is_pool_full && malloced_bytes() > bytes_before + PoolRoom::kMinRequestBytes)
-            execution.fail(kNoMemoryForRead);
+        if (exceeds_pool(std::max(malloced_bytes(), bytes_before) - bytes_before)) execution.fail(kNoMemoryForRead);
     }
 }
 

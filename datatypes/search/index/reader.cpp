@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/reader.h"
 
+#include "datatypes/command/slicer.h"
 #include "protocol/base/check.h"
 
 namespace keel::search {
@@ -109,8 +110,8 @@ Reader::Copy& Reader::copy_of(DocId doc) {
 
 // Copies do not count for maxmemory, or an eviction would free nothing.
 bool Reader::charge(std::size_t bytes) {
-    if (copied_bytes_ + bytes > kMaxQueryBytes) {
-        status_ = kQueryTooLarge;
+    if (copied_bytes_ + bytes > kMaxQueryBytes || exceeds_pool(copied_bytes_ + bytes)) {
+        status_ = copied_bytes_ + bytes > kMaxQueryBytes ? kQueryTooLarge : kNoMemoryForRead;
         return false;
     }
     copied_bytes_ += bytes;

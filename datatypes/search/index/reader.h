@@ -38,6 +38,8 @@ class Reader {
     // Check it before each step. After an error, nothing else may be used.
     [[nodiscard]] Status status() const;
 
+    [[nodiscard]] std::size_t copied_bytes() const { return copied_bytes_; }
+
     [[nodiscard]] bool is_frozen() const { return is_frozen_; }
     void unfreeze();
     void follow_changes();

@@ -71,6 +71,11 @@ inline constexpr Metric kStats[] = {
              "those ended by a disconnect or a role change"),
     counter("total_sliced_commands", "keel_sliced_commands_total"),
     counter("total_sliced_commands_cancelled", "keel_sliced_commands_cancelled_total"),
+    describe("Queries and long reads that wait for the memory of others: now; in all"),
+    gauge("queued_sliced_commands", "keel_queued_sliced_commands"),
+    counter("total_sliced_commands_queued", "keel_sliced_commands_queued_total"),
+    describe("Queries and long reads that were stopped because `memory-limit` left no memory for them"),
+    counter("total_sliced_commands_oom", "keel_sliced_commands_oom_total"),
     describe("Long queries that one of the `search-workers` continued"),
     counter("total_worker_queries", "keel_worker_queries_total"),
     describe("Times that a client's write [waited](../guides/snapshot-methods.md#when-writes-wait) for a forkless"
