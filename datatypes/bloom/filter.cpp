@@ -5,6 +5,7 @@
 #include "datatypes/bloom/formats.h"
 #include "datatypes/bloom/hashing.h"
 #include "datatypes/bloom/type.h"
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/extension/filter_commands.h"
 #include "protocol/base/size_class.h"
 #include "protocol/base/string_memory.h"
@@ -104,6 +105,12 @@ Steps Filter::save(Saver& out) const { return scheme_.is_valkey() ? save_valkey(
 
 Result<std::unique_ptr<Filter>> Filter::load(ModuleLoader& in) {
     return in.name() == kValkeyTypeName ? load_valkey(in) : load_redis(in);
+}
+
+std::uint64_t Filter::compact(std::uint64_t cursor) {
+    if (cursor == 0) relocate_vector(sub_filters_);
+    if (cursor == 0) relocate_text(scheme_.seed);
+    return compact_some(cursor, sub_filters_.size(), [this](std::size_t i) { sub_filters_[i].data.relocate(); });
 }
 
 }  // namespace keel::bloom

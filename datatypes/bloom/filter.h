@@ -61,6 +61,7 @@ class Filter {
     [[nodiscard]] std::size_t memory() const;
     [[nodiscard]] std::size_t allocations() const { return sub_filters_.size() + 2; }
     [[nodiscard]] std::size_t count() const { return items_; }
+    std::uint64_t compact(std::uint64_t cursor);
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& out) const;
     static Result<std::unique_ptr<Filter>> load(ModuleLoader& in);

@@ -38,6 +38,10 @@ class CountMin {
     [[nodiscard]] std::size_t memory() const { return allocation_size(sizeof(*this)) + counters_.memory(); }
     [[nodiscard]] static std::size_t allocations() { return 2; }
     [[nodiscard]] std::size_t count() const { return counters_.width() * counters_.depth(); }
+    std::uint64_t compact(std::uint64_t /*cursor*/) {
+        counters_.relocate();
+        return 0;
+    }
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& saver) const;
     static Result<std::unique_ptr<CountMin>> load(ModuleLoader& in);

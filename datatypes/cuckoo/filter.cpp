@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "datatypes/command/context.h"
+#include "datatypes/encodings/relocate.h"
 
 namespace keel::cuckoo {
 
@@ -144,6 +145,11 @@ bool Filter::compact(Compaction extent) {
         }
     }
     return std::exchange(deletions_, 0) != 0 || compactor.has_moved() || sub_filters_.size() < size_before;
+}
+
+std::uint64_t Filter::compact(std::uint64_t cursor) {
+    if (cursor == 0) relocate_vector(sub_filters_);
+    return compact_some(cursor, sub_filters_.size(), [this](std::size_t i) { sub_filters_[i].data.relocate(); });
 }
 
 }  // namespace keel::cuckoo

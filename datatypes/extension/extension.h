@@ -6,10 +6,12 @@
 //
 //     static constexpr Type kType;
 //     T(const T&);                                  a deep copy
+//     T(T&&) noexcept;                              for compaction
 //     ~T();                                         may run on the lazy-free thread
 //     std::size_t memory() const;                   allocated bytes, including the object; O(1)
 //     std::size_t allocations() const;              an estimate; O(1)
 //     std::size_t count() const;                    elements, for the big keys report and keel-check-rdb; O(1)
+//     std::uint64_t compact(std::uint64_t cursor);  moves what the object owns; see TypeOps::compact and relocate.h
 //     Steps hash_content(HashChain&) const;         see TypeOps::hash_content
 //     Steps save(Saver&) const;                     with a ModuleSaver
 //     static Result<std::unique_ptr<T>> load(ModuleLoader&);
@@ -20,6 +22,7 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/digest/value_digest.h"
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/extension/module_format.h"
 
 namespace keel::extension {
@@ -63,7 +66,15 @@ void debug_digest(const ValueRef& value, DigestSink& sink);
 // Unmapping a large allocation takes as long as freeing many small ones.
 inline constexpr std::size_t kBytesPerFreeEffort = std::size_t{16} * 1024;
 
-// TYPE replies with the first of `module_names`. The result does not defragment: set `compact` if T uses the small heap.
+template <typename T>
+std::uint64_t compact_payload(Entry& entry, std::uint64_t cursor) {
+    auto* payload = static_cast<T*>(entry.payload());
+    if (cursor == 0) relocate_object(payload);
+    entry.set_payload(entry.form(), payload);
+    return payload->compact(cursor);
+}
+
+// TYPE replies with the first of `module_names`.
 template <typename T>
 constexpr TypeOps default_ops(std::span<const Bytes> module_names) {
     return {
@@ -78,7 +89,7 @@ constexpr TypeOps default_ops(std::span<const Bytes> module_names) {
                 return payload_of<T>(value).allocations() + payload_of<T>(value).memory() / kBytesPerFreeEffort;
             },
         .digest = debug_digest,
-        .compact = [](Entry&, std::uint64_t) { return std::uint64_t{0}; },
+        .compact = compact_payload<T>,
         .tag = module_tag,
         .save = [](const ValueRef& value, RdbTag, Saver& out) { return payload_of<T>(value).save(out); },
         .load = nullptr,

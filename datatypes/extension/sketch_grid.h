@@ -56,6 +56,7 @@ class Grid {
     [[nodiscard]] std::uint64_t depth() const { return dimensions_.depth; }
     [[nodiscard]] Bytes bytes() const { return cells_.bytes(); }
     [[nodiscard]] std::size_t memory() const { return cells_.memory(); }
+    void relocate() { cells_.relocate(); }
 
   private:
     // Each row hashes each item. CMS.INITBYPROB gives at most 1074 rows.

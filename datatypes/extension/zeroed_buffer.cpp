@@ -10,6 +10,7 @@
 #include "datatypes/command/context.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/namespaces.h"
+#include "protocol/base/memory_use.h"
 
 namespace keel {
 
@@ -83,5 +84,13 @@ ZeroedBuffer::ZeroedBuffer(const ZeroedBuffer& other) {
 }
 
 std::size_t ZeroedBuffer::memory() const { return malloc_usable_size(data_.get()); }
+
+void ZeroedBuffer::relocate() {
+    if (size_ == 0) return;
+    void* const fresh = copy_if_sparse(data_.get(), size_);
+    if (fresh == nullptr) return;
+    free_moved(data_.release(), size_);
+    data_.reset(static_cast<char*>(fresh));
+}
 
 }  // namespace keel

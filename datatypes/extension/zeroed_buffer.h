@@ -46,6 +46,8 @@ class ZeroedBuffer {
     [[nodiscard]] Bytes bytes() const { return {data_.get(), size_}; }
     // size(), rounded up by the allocator.
     [[nodiscard]] std::size_t memory() const;
+    // Compaction: moves a small buffer into fuller memory.
+    void relocate();
 
   private:
     struct Free {

@@ -201,6 +201,12 @@ void FieldTable::erase(Field* field, std::uint64_t hash) {
 }
 
 std::uint64_t FieldTable::compact(std::uint64_t cursor) {
+    constexpr std::uint64_t kExpiryIndex = std::uint64_t{1} << 63;  // with half of the index's cursor
+    constexpr std::size_t kMaxRebuiltFields = 128;
+    if (cursor >= kExpiryIndex) {
+        const std::uint64_t next = deadlines_ == nullptr ? 0 : deadlines_->compact(cursor << 1);
+        return next == 0 ? 0 : kExpiryIndex | next >> 1;
+    }
     if (cursor >= fields_.segments()) return 0;
     fields_.compact(cursor, [this](Field* field) {
         Field* const fresh = Field::compacted(field);
@@ -209,7 +215,13 @@ std::uint64_t FieldTable::compact(std::uint64_t cursor) {
         Field::release_moved(field);
         return fresh;
     });
-    return cursor + 1 < fields_.segments() ? cursor + 1 : 0;
+    if (cursor + 1 < fields_.segments()) return cursor + 1;
+    if (deadlines_ == nullptr) return 0;
+    if (deadlines_->size() > kMaxRebuiltFields) return kExpiryIndex;
+    // Much of a small index is its object and its map, which cannot be moved.
+    const auto old = std::move(deadlines_);
+    old->each([this](Field* field) { enlist(field); });
+    return 0;
 }
 
 }  // namespace keel::hash

@@ -120,7 +120,7 @@ class FieldTable {
     void set_value(Field* field, std::uint64_t hash, Bytes value, bool keep_deadline);
     void set_deadline(Field* field, std::uint64_t hash, UnixMs deadline);
     void erase(Field* field, std::uint64_t hash);
-    // See TypeOps::compact; the cursor is a segment of the table.
+    // See TypeOps::compact; the cursor is a segment of the table, and then a position in the expiry index.
     std::uint64_t compact(std::uint64_t cursor);
 
     // The earliest deadline; kNoDeadline for none.

@@ -2,6 +2,7 @@
 //
 // What the rest of the server may ask of a hash (datatypes/core/type.h).
 #include "datatypes/core/owned_value.h"
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/hash/builder.h"
 #include "datatypes/hash/hash.h"
@@ -94,7 +95,12 @@ const table::TableCore* member_table(std::uint8_t form, const void* payload) {
 
 std::uint64_t compact(Entry& entry, std::uint64_t cursor) {
     const ValueRef value = entry.value();
-    if (static_cast<Form>(value.form) == Form::table) return static_cast<FieldTable*>(value.payload)->compact(cursor);
+    if (static_cast<Form>(value.form) == Form::table) {
+        auto* table = static_cast<FieldTable*>(value.payload);
+        if (cursor == 0) relocate(table);
+        entry.set_payload(value.form, table);
+        return table->compact(cursor);
+    }
     void* list = value.payload;
     small_heap().compact(list, Listpack::allocated_bytes(list));
     entry.set_payload(value.form, list);

@@ -7,6 +7,7 @@
 
 #include "protocol/base/check.h"
 #include "protocol/base/size_class.h"
+#include "protocol/base/sparse_memory.h"
 
 namespace keel::hnsw {
 
@@ -112,6 +113,21 @@ void Graph::set_links(NodeId node, unsigned layer, std::span<const NodeId> targe
     std::uint32_t* const counted = edit_list(node, layer);
     *counted = static_cast<std::uint32_t>(targets.size());
     std::ranges::copy(targets, counted + 1);
+}
+
+void Graph::relocate_rows() {
+    points_.relocate();
+    nodes_.relocate();
+}
+
+void Graph::relocate_node(NodeId node) {
+    const std::uint32_t* const old = upper(node);
+    if (old == nullptr || !is_sparse(old)) return;
+    const std::size_t words = upper_words(level(node));
+    auto* const layers = new std::uint32_t[words];
+    std::copy_n(old, words, layers);
+    store(nodes_[node], layers);
+    delete[] old;
 }
 
 }  // namespace keel::hnsw

@@ -54,6 +54,7 @@ class Graph {
   public:
     Graph(const Space& space, std::uint32_t m);
     ~Graph();
+    Graph(Graph&&) noexcept = default;
     Graph(const Graph&) = delete;
     Graph& operator=(const Graph&) = delete;
 
@@ -95,6 +96,10 @@ class Graph {
     void unlink(NodeId a, NodeId b, unsigned layer);
     // Sets one direction only. The caller must restore invariant 2.
     void set_links(NodeId node, unsigned layer, std::span<const NodeId> targets);
+
+    // Compaction: moves the arrays, or the upper layers of one node.
+    void relocate_rows();
+    void relocate_node(NodeId node);
 
   private:
     [[nodiscard]] std::uint32_t* upper(NodeId node) const { return load<std::uint32_t*>(nodes_[node]); }

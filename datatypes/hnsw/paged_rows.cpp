@@ -5,6 +5,7 @@
 #include <cstring>
 #include <limits>
 
+#include "datatypes/encodings/relocate.h"
 #include "protocol/base/check.h"
 #include "protocol/base/size_class.h"
 
@@ -24,6 +25,14 @@ PagedRows::PagedRows(std::size_t row_bytes)
       reciprocal_(std::numeric_limits<std::uint64_t>::max() / rows_per_page_ + 1) {
     pages_.reserve(kMinPageSlots);
 }
+
+PagedRows::PagedRows(PagedRows&& other) noexcept
+    : pages_(std::move(other.pages_)),
+      row_bytes_(other.row_bytes_),
+      rows_per_page_(other.rows_per_page_),
+      reciprocal_(other.reciprocal_),
+      size_(std::exchange(other.size_, 0)),
+      last_page_bytes_(other.last_page_bytes_) {}
 
 std::size_t PagedRows::page_bytes() const { return round_to_size_class(std::size_t{rows_per_page_} * row_bytes_); }
 
@@ -63,6 +72,11 @@ void PagedRows::remove(std::uint32_t index) {
     } else if (2 * (std::size_t{size_} + 1) * row_bytes_ < last_page_bytes_) {
         resize_last_page();
     }
+}
+
+void PagedRows::relocate() {
+    relocate_vector(pages_);
+    if (!pages_.empty()) relocate_bytes(pages_.back(), last_page_bytes_);
 }
 
 }  // namespace keel::hnsw

@@ -20,6 +20,7 @@ namespace keel::hnsw {
 class PagedRows {
   public:
     explicit PagedRows(std::size_t row_bytes);
+    PagedRows(PagedRows&& other) noexcept;
 
     [[nodiscard]] std::uint32_t size() const { return size_; }
     [[nodiscard]] std::size_t memory() const;
@@ -31,6 +32,8 @@ class PagedRows {
     char* push_back();
     // The last row takes its place.
     void remove(std::uint32_t index);
+    // Compaction: moves the last page, as only that one can be small.
+    void relocate();
 
   private:
     [[nodiscard]] char* find(std::uint32_t index) const {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/json/external.h"
 
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/json/paged_container.h"
 #include "protocol/base/size_class.h"
 
@@ -57,6 +58,20 @@ void free_externals(Bytes values) noexcept {
         delete node.paged();
         delete long_string_of(node);
     });
+}
+
+std::uint64_t compact_external(Node node, CompactionPart::Range range, CompactionPart& part) {
+    char* const pointer = const_cast<char*>(node.address()) + 1;
+    if (std::string* text = long_string_of(node)) {
+        relocate_object(text);
+        relocate_text(*text);
+        store<void*>(pointer, text);
+        return 0;
+    }
+    PagedContainer* paged = node.paged();
+    if (part.cursor <= range.first) relocate_object(paged);
+    store<void*>(pointer, paged);
+    return paged->compact(range, part);
 }
 
 }  // namespace keel::json

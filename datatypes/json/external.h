@@ -35,4 +35,22 @@ void append_to_long_string(std::string& text, Bytes suffix);
 void clone_externals(std::span<char> values);
 void free_externals(Bytes values) noexcept;
 
+// One part of TypeOps::compact. A cursor is a position in the document: the root has all 64-bit numbers, and a
+// container divides its range evenly among itself and its children. Values with an empty share stay where they are.
+struct CompactionPart {
+    struct Range {
+        std::uint64_t first;
+        std::uint64_t width;
+    };
+
+    std::uint64_t cursor;
+    int allocations_left = 32;
+
+    // Counts an allocation at this position. Returns true if it belongs to the next part.
+    bool ends_before(std::uint64_t position) { return position > cursor && allocations_left-- <= 0; }
+};
+
+// Moves what an external value owns. Returns the next cursor, or 0 at the end of the value.
+std::uint64_t compact_external(Node node, CompactionPart::Range range, CompactionPart& part);
+
 }  // namespace keel::json

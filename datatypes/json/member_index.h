@@ -24,7 +24,7 @@ class MemberIndex {
     }
 
     explicit MemberIndex(std::span<const Record> sorted) { records_.insert(sorted.begin(), sorted.end()); }
-    MemberIndex(const MemberIndex&) = delete;
+    MemberIndex(const MemberIndex& other) { records_.insert(other.records_.begin(), other.records_.end()); }
     MemberIndex& operator=(const MemberIndex&) = delete;
 
     void add(Bytes name, std::uint32_t label) { records_.insert(record(name, label)); }

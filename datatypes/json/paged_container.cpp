@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/json/member_index.h"
 #include "protocol/base/check.h"
 #include "protocol/base/size_class.h"
@@ -242,6 +243,51 @@ void PagedContainer::relabel(Bytes entries, std::uint32_t from, std::uint32_t to
         index_->remove(name, from);
         index_->add(name, to);
     });
+}
+
+// ---- Compaction
+
+std::uint64_t PagedContainer::compact(CompactionPart::Range range, CompactionPart& part) {
+    constexpr std::uint32_t kMaxCopiedMembers = 2048;
+    constexpr std::uint32_t kMembersPerAllocation = 32;
+    if (part.cursor <= range.first) {
+        relocate_vector(front_);
+        relocate_vector(back_);
+        if (index_ && size_ <= kMaxCopiedMembers) {
+            index_ = std::make_unique<MemberIndex>(*index_);
+            part.allocations_left -= static_cast<int>(size_ / kMembersPerAllocation);
+        }
+    }
+    const std::uint64_t share = range.width / (std::uint64_t{size_} + 1);
+    if (share == 0) return 0;
+    const std::uint64_t children = range.first + share;
+    const std::uint64_t index = part.cursor <= children ? 0 : (part.cursor - children) / share;
+    if (index >= size_) return 0;
+    for (std::size_t number = page_number_of(static_cast<std::uint32_t>(index)); number < page_count(); ++number) {
+        const std::uint64_t position = children + view(number).first * share;
+        if (part.ends_before(position)) return position;
+        auto& current = const_cast<Page&>(page(number));
+        relocate_bytes(current.data, current.size);
+        if (!current.has_externals) continue;
+        if (const std::uint64_t next = compact_children(view(number), {position, share}, part)) return next;
+    }
+    return 0;
+}
+
+std::uint64_t PagedContainer::compact_children(PageView page, CompactionPart::Range first_child, CompactionPart& part) {
+    const char* entry = page.entries.bytes.data();
+    CompactionPart::Range range = first_child;
+    for (std::uint32_t i = 0; i < page.entries.count; ++i, range.first += range.width) {
+        const Node child{kind_ == Kind::object ? encoding::skip(entry) : entry};
+        entry = encoding::skip(child.address());
+        if (!encoding::is_external(child.address()) || range.first + range.width <= part.cursor) continue;
+        if (part.ends_before(range.first)) return range.first;
+        const std::size_t before = memory_of(child);
+        const std::uint64_t next = compact_external(child, range, part);
+        account_for_child(before, memory_of(child));
+        if (next != 0) return next;
+    }
+    return 0;
 }
 
 }  // namespace keel::json

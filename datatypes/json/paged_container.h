@@ -35,6 +35,7 @@ class PagedContainer {
   public:
     PagedContainer(Kind kind, Entries entries);
     PagedContainer(const PagedContainer& other);
+    PagedContainer(PagedContainer&&) noexcept = default;
     PagedContainer& operator=(const PagedContainer&) = delete;
     ~PagedContainer();
 
@@ -55,6 +56,8 @@ class PagedContainer {
     void account_for_child(std::size_t memory_before, std::size_t memory_after) {
         child_memory_ += memory_after - memory_before;
     }
+    // See compact_external().
+    std::uint64_t compact(CompactionPart::Range range, CompactionPart& part);
 
   private:
     struct Page {
@@ -82,6 +85,7 @@ class PagedContainer {
 
     void build_index();
     void relabel(Bytes entries, std::uint32_t from, std::uint32_t to);
+    std::uint64_t compact_children(PageView page, CompactionPart::Range first_child, CompactionPart& part);
 
     Kind kind_;
     std::uint32_t size_;

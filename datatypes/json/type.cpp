@@ -79,11 +79,13 @@ std::size_t document_memory(const ValueRef& value) {
 }
 
 // Only the root is in the small heap.
-std::uint64_t compact_document(Entry& entry, std::uint64_t) {
+std::uint64_t compact_document(Entry& entry, std::uint64_t cursor) {
     void* payload = entry.payload();
     small_heap().compact(payload, root_of(payload).encoded().size());
     entry.set_payload(entry.form(), payload);
-    return 0;
+    const Node root = root_of(payload);
+    CompactionPart part{cursor};
+    return encoding::is_external(root.address()) ? compact_external(root, {0, UINT64_MAX}, part) : 0;
 }
 
 }  // namespace

@@ -174,11 +174,14 @@ class Database {
 
     // ---- Compaction (compactor.h) ----
 
-    // Moves the entries of one segment of the table (KeyTable::segment_from) into fuller memory, and the first part of
-    // each value. unfinished(entry, cursor) names those with more: see TypeOps::compact.
+    // Moves the entries of one segment of the table (KeyTable::segment_from) into fuller memory, and the small values.
+    // unfinished(entry, cursor) names the values that are left: see TypeOps::compact.
     void compact(std::uint64_t segment, absl::FunctionRef<void(const Entry&, std::uint64_t cursor)> unfinished);
     // The next part of one value. Returns the next cursor; 0 at the end, and for a pinned value.
     std::uint64_t compact_value(const Entry& entry, std::uint64_t cursor);
+    // The next part of the expiry index of keys, or of that of hashes with field TTLs. The cursor is as above.
+    std::uint64_t compact_expiry_index(std::uint64_t cursor);
+    std::uint64_t compact_member_expiry_index(std::uint64_t cursor);
 
     // ---- Walks ----
 

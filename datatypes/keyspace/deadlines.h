@@ -51,6 +51,7 @@
 #include "datatypes/encodings/prefetch.h"
 #include "protocol/base/check.h"
 #include "protocol/base/clock.h"
+#include "protocol/base/sparse_memory.h"
 
 namespace keel {
 
@@ -115,6 +116,16 @@ class DeadlineIndex {
     void each(Visit visit) const;
 
     void clear() noexcept;
+
+    // Moves some leaves into fuller memory. The cursor begins at 0, and is 0 again at the end.
+    std::uint64_t compact(std::uint64_t cursor) {
+        constexpr int kLeavesPerPart = 32;
+        Place place = leaves_.lower_bound(cursor);
+        for (int i = 0; i < kLeavesPerPart && place != leaves_.end(); ++i, ++place) {
+            if (is_sparse(place->second.block())) resize(place, place->second.capacity());
+        }
+        return place == leaves_.end() ? 0 : place->first;
+    }
 
     // Stops the process if one of the truths above is broken. Reads everything: for tests and DEBUG.
     void verify() const;

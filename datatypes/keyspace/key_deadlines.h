@@ -16,6 +16,7 @@ class KeyDeadlines : private DeadlineIndex<Traits> {
     using Item = typename Traits::Item;
 
   public:
+    using Index::compact;
     using Index::earliest;
     using Index::front;
     using Index::insert;

@@ -22,6 +22,11 @@ class KeyIndex {
     virtual void add(Entry& entry) = 0;
     virtual void remove(const Entry& entry) = 0;
     [[nodiscard]] virtual std::size_t memory_bytes() const = 0;
+
+    // Compaction. The index may point to the payload, so it moves that object, and TypeOps::compact moves the rest.
+    virtual void relocate_payload(Entry& entry) = 0;
+    // Moves the next part of the index itself. Returns false after the last one, and then starts again.
+    virtual bool compact() = 0;
 };
 
 }  // namespace keel

@@ -10,7 +10,7 @@
 
 namespace keel {
 
-// The allocations of the entry and its value. Neither a read nor defragmentation changes the result.
+// The allocations of the entry and its value. No read changes the result. Compaction can, by rebuilding a B-tree.
 [[nodiscard]] inline std::size_t memory_of(const Entry& entry) {
     const ValueRef value = entry.value();
     return entry.allocated_bytes() + (value.payload == nullptr ? 0 : type_ops(value.type).memory(value));

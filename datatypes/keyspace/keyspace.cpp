@@ -427,13 +427,16 @@ Entry* Database::compacted(Entry* entry) {
 }
 
 void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry&, std::uint64_t cursor)> unfinished) {
+    constexpr std::size_t kMaxInlineBytes = 1024;  // the whole segment is one part
     // Their scan would read the table while the segment is half moved.
     if (accounts() != nullptr && accounts()->is_scanning()) return;
     table_.compact(segment, [&](Entry* entry) {
         entry = compacted(entry);
         if (entry->is_string() && entry->value().payload == nullptr) return entry;
-        const std::uint64_t cursor = compact_value(*entry, 0);
-        if (cursor != 0) unfinished(*entry, cursor);
+        if (estimated_bytes(entry->value()) > kMaxInlineBytes)
+            unfinished(*entry, 0);
+        else if (const std::uint64_t cursor = compact_value(*entry, 0))
+            unfinished(*entry, cursor);
         return entry;
     });
 }
@@ -441,8 +444,15 @@ void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry
 std::uint64_t Database::compact_value(const Entry& entry, std::uint64_t cursor) {
     if (hooks_.views() != nullptr && hooks_.views()->is_pinned(entry.value().payload)) return 0;
     if (accounts() != nullptr) accounts()->open(entry, EntryTraits::hash(&entry));
-    return type_ops(entry.type()).compact(const_cast<Entry&>(entry), cursor);  // the content stays the same
+    auto& moved = const_cast<Entry&>(entry);  // the content stays the same
+    const TypeOps& ops = type_ops(entry.type());
+    if (cursor == 0 && ops.make_index != nullptr) key_index_->relocate_payload(moved);
+    return ops.compact(moved, cursor);
 }
+
+std::uint64_t Database::compact_expiry_index(std::uint64_t cursor) { return deadlines_->compact(cursor); }
+
+std::uint64_t Database::compact_member_expiry_index(std::uint64_t cursor) { return member_deadlines_->compact(cursor); }
 
 std::optional<UnixMs> Database::earliest_deadline() {
     const auto own = deadlines_->earliest();

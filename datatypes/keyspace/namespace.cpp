@@ -132,4 +132,11 @@ bool Namespace::matches(std::span<const Entry* const> entries) const {
            ordered == (order_ == nullptr ? 0 : order_->size());
 }
 
+bool Namespace::compact_candidates(std::uint64_t& segment) {
+    segment = candidates_.segment_from(segment);
+    if (candidates_.empty() || segment == KeyTable::kNoSegment) return false;
+    candidates_.compact(segment++, [](Entry* entry) { return entry; });
+    return true;
+}
+
 }  // namespace keel

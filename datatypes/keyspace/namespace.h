@@ -93,6 +93,11 @@ class Namespace {
     void recharge(std::uint64_t before, std::uint64_t after);
     void pause_resize(bool on) { candidates_.pause_resize(on); }
 
+    // ---- For the Compactor. Each moves one part of an index and advances its argument. False at the end.
+
+    bool compact_candidates(std::uint64_t& segment);
+    bool compact_order(std::string& from) { return order_ != nullptr && order_->compact(from); }
+
     // For tests: compares the parts with the keys that they should cover. O(keys)
     [[nodiscard]] bool matches(std::span<const Entry* const> entries) const;
 

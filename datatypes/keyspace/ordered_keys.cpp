@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/keyspace/ordered_keys.h"
 
+#include "datatypes/encodings/relocate.h"
 #include "protocol/base/check.h"
 
 namespace keel {
@@ -25,6 +26,13 @@ void OrderedKeys::replace(const Entry& old, const Entry& fresh) {
     const auto found = entries_.find(fresh.key());
     KEEL_CHECK(found != entries_.end() && found->entry == &old);
     found->entry = &fresh;
+}
+
+bool OrderedKeys::compact(std::string& from) {
+    const auto next = reinsert_run(entries_, entries_.lower_bound(Bytes{from}));
+    if (next == entries_.end()) return false;
+    from = next->entry->key();
+    return true;
 }
 
 }  // namespace keel

@@ -37,6 +37,8 @@ class OrderedKeys {
     void erase(const Entry& entry);
     // Both have the same key.
     void replace(const Entry& old, const Entry& fresh);
+    // Moves the part that begins at `from` into fuller memory, and advances `from`. Returns false at the end.
+    bool compact(std::string& from);
 
   private:
     absl::btree_set<Slot, ByKey> entries_;

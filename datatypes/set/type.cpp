@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "datatypes/core/owned_value.h"
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/entry.h"
 #include "datatypes/set/builder.h"
@@ -67,7 +68,12 @@ void digest(const ValueRef& value, DigestSink& sink) {
 
 std::uint64_t compact(Entry& entry, std::uint64_t cursor) {
     const ValueRef value = entry.value();
-    if (static_cast<Form>(value.form) == Form::table) return static_cast<MemberTable*>(value.payload)->compact(cursor);
+    if (static_cast<Form>(value.form) == Form::table) {
+        auto* table = static_cast<MemberTable*>(value.payload);
+        if (cursor == 0) relocate(table);
+        entry.set_payload(value.form, table);
+        return table->compact(cursor);
+    }
     void* raw = value.payload;
     small_heap().compact(raw, static_cast<Form>(value.form) == Form::integers ? Intset::allocated_bytes(raw)
                                                                               : Listpack::allocated_bytes(raw));

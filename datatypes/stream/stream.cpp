@@ -43,13 +43,16 @@ Steps Stream::copy_from(const Stream& other) {
         co_await kEndOfStep;
     }
     if (other.producers != nullptr) producers = std::make_unique<Producers>(*other.producers);
-    if (other.groups_ == nullptr) co_return;
-    groups_ = std::make_unique<CountedGroups>();
-    for (const auto& [name, group] : other.groups()) {
-        const auto added =
-            groups_->by_name.emplace(name, std::make_unique<Group>(*group, MemoryCounter{&groups_->bytes}));
-        groups_->bytes += allocation_size(added.first->first);
+    if (other.groups_ != nullptr) groups_ = other.copy_groups();
+}
+
+std::unique_ptr<Stream::CountedGroups> Stream::copy_groups() const {
+    auto copy = std::make_unique<CountedGroups>();
+    for (const auto& [name, group] : groups()) {
+        const auto added = copy->by_name.emplace(name, std::make_unique<Group>(*group, MemoryCounter{&copy->bytes}));
+        copy->bytes += allocation_size(added.first->first);
     }
+    return copy;
 }
 
 Stream::~Stream() {
@@ -358,17 +361,28 @@ bool Stream::Walk::find(StreamId id) {
     return next();
 }
 
+// B-trees can only be moved by copying them, so those of a large stream stay where they are.
+void Stream::rebuild_small_trees() {
+    constexpr std::size_t kMaxCopiedBytes = std::size_t{64} * 1024;
+    if (block_tree_bytes(blocks_.size()) <= kMaxCopiedBytes) blocks_ = Blocks{blocks_};
+    if (groups_ != nullptr && groups_->bytes <= kMaxCopiedBytes) groups_ = copy_groups();
+    if (producers != nullptr && producers->memory() <= kMaxCopiedBytes)
+        producers = std::make_unique<Producers>(*producers);
+}
+
 std::uint64_t Stream::compact(std::uint64_t cursor) {
-    constexpr int kBlocks = 16;
-    std::uint64_t last_ms = cursor;
-    int seen = 0;
-    for (auto at = blocks_.lower_bound(StreamId{cursor, 0}); at != blocks_.end(); ++at) {
-        // Blocks of the same millisecond are one part: the cursor cannot tell them apart.
-        if (seen++ >= kBlocks && at->first.ms != last_ms) return at->first.ms;
-        last_ms = at->first.ms;
+    constexpr int kBlocksPerPart = 16;
+    if (cursor == 0) rebuild_small_trees();
+    if (blocks_.empty()) return 0;
+    // The bits that the times leave free hold the sequence number. Blocks that still cannot be told apart are skipped.
+    const int shift = std::countl_zero(blocks_.rbegin()->first.ms | 1);
+    const std::uint64_t max_seq = (std::uint64_t{1} << shift) - 1;
+    auto at = blocks_.lower_bound(StreamId{cursor >> shift, cursor & max_seq});
+    for (int i = 0; i < kBlocksPerPart && at != blocks_.end(); ++i, ++at)
         small_heap().compact(at->second, Listpack::allocated_bytes(at->second));
-    }
-    return 0;
+    if (at == blocks_.end()) return 0;
+    const std::uint64_t next = at->first.ms << shift | std::min(at->first.seq, max_seq);
+    return next > cursor ? next : cursor + 1;
 }
 
 }  // namespace keel::stream

@@ -109,7 +109,7 @@ class Stream {
 
     // O(1). Includes groups and producers.
     [[nodiscard]] std::size_t memory() const;
-    // See TypeOps::compact; the cursor is the time of a block's id.
+    // See TypeOps::compact; the cursor is a block's id, shortened to 64 bits.
     std::uint64_t compact(std::uint64_t cursor);
 
     // A walk over the live entries with ids of [from, to], up or down.
@@ -156,6 +156,8 @@ class Stream {
     std::uint64_t trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, TrimFilter may_remove);
     bool trim_first_block(const BlockView& block, const Trim& trim);
     void find_first();
+    [[nodiscard]] std::unique_ptr<CountedGroups> copy_groups() const;
+    void rebuild_small_trees();
 
     Blocks blocks_;
     std::size_t block_bytes_ = 0;

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "datatypes/encodings/relocate.h"
 #include "protocol/base/size_class.h"
 
 namespace keel::tdigest {
@@ -316,6 +317,11 @@ void CentroidList::split_large_pages() {
             capacity_ -= static_cast<std::uint32_t>(page.centroids.capacity());
         }
     }
+}
+
+std::uint64_t CentroidList::compact(std::uint64_t cursor) {
+    if (cursor == 0) relocate_vector(pages_);
+    return compact_some(cursor, pages_.size(), [this](std::size_t i) { relocate_vector(pages_[i].centroids); });
 }
 
 }  // namespace keel::tdigest

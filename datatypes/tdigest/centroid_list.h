@@ -65,6 +65,8 @@ class CentroidList {
     [[nodiscard]] std::uint64_t weight() const { return weight_; }
     // O(1).
     [[nodiscard]] std::size_t memory() const;
+    // See TypeOps::compact. The cursor is a page.
+    std::uint64_t compact(std::uint64_t cursor);
 
   private:
     // 8 bytes smaller than a std::vector, which keeps a TDigest in a smaller size class.

@@ -57,6 +57,7 @@ class TDigest {
     [[nodiscard]] std::size_t memory() const { return allocation_size(sizeof(*this)) + centroids_.memory(); }
     [[nodiscard]] std::size_t allocations() const { return 2 + centroids_.pages().size(); }
     [[nodiscard]] std::size_t count() const { return centroids_.size(); }
+    std::uint64_t compact(std::uint64_t cursor) { return centroids_.compact(cursor); }
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& saver) const;
     static Result<std::unique_ptr<TDigest>> load(ModuleLoader& in);

@@ -8,6 +8,7 @@
 
 #include "datatypes/timeseries/segment.h"
 #include "protocol/base/size_class.h"
+#include "protocol/base/sparse_memory.h"
 
 namespace keel::timeseries {
 
@@ -241,6 +242,13 @@ void Chunk::reallocate(std::size_t spare_words, std::size_t offset, std::size_t 
     std::copy_n(words_.get() + capacity_ - value_words, value_words, moved.get() + words - value_words);
     words_ = std::move(moved);
     capacity_ = static_cast<std::uint16_t>(words);
+}
+
+void Chunk::relocate() {
+    if (words_.use_count() != 1 || !is_sparse(words_.get())) return;
+    auto moved = std::make_shared<std::uint64_t[]>(capacity_);
+    std::copy_n(words_.get(), capacity_, moved.get());
+    words_ = std::move(moved);
 }
 
 }  // namespace keel::timeseries

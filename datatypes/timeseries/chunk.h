@@ -57,6 +57,8 @@ class Chunk {
     void put(Sample sample);
     // Frees the unused space of a chunk that is full, and turns a long tail into a segment.
     void seal();
+    // Compaction: moves the buffer into fuller memory, unless a copy shares it.
+    void relocate();
 
   private:
     [[nodiscard]] const char* segments() const { return reinterpret_cast<const char*>(words_.get()); }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "protocol/base/size_class.h"
+#include "protocol/base/sparse_memory.h"
 
 namespace keel::timeseries {
 
@@ -161,6 +162,19 @@ Samples::Chunks::const_iterator Samples::remove_chunk(Chunks::const_iterator chu
     stored_count_ -= chunk->second.size();
     buffer_memory_ -= Chunk::buffer_memory(chunk->second.buffer_bytes());
     return chunks_.erase(chunk);
+}
+
+std::uint64_t Samples::compact(std::uint64_t cursor) {
+    constexpr int kChunksPerPart = 16;
+    auto at = chunks_.lower_bound(static_cast<Timestamp>(cursor));
+    for (int i = 0; i < kChunksPerPart && at != chunks_.end(); ++i) {
+        const auto chunk = at++;
+        chunk->second.relocate();
+        if (!is_sparse(&*chunk)) continue;
+        const auto node = chunks_.extract(chunk);
+        chunks_.emplace_hint(at, node.key(), std::move(node.mapped()));
+    }
+    return at == chunks_.end() ? 0 : static_cast<std::uint64_t>(at->first);
 }
 
 }  // namespace keel::timeseries

@@ -72,6 +72,8 @@ class Samples {
     std::size_t erase(Timestamp from, Timestamp to, ChunkFormat format);
     // Removes all earlier samples without encoding anything.
     void trim_before(Timestamp time);
+    // See TypeOps::compact. The cursor is a timestamp.
+    std::uint64_t compact(std::uint64_t cursor);
 
   private:
     // The first chunk that ends at or after `time`.

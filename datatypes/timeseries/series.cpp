@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "datatypes/digest/value_digest.h"
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/timeseries/rules/links.h"
 #include "datatypes/timeseries/rules/packed_state.h"
 #include "protocol/base/size_class.h"
@@ -31,9 +32,22 @@ void hash_rule(const Rule& rule, HashChain& chain) {
     for (const double number : pack_state(rule.aggregator, rule.state)) chain.add(std::bit_cast<std::uint64_t>(number));
 }
 
+// The inputs of a chained rule are short, so one part covers them.
+void relocate_links(Links& links) {
+    if (links.source) relocate_text(*links.source);
+    relocate_vector(links.rules);
+    for (Rule& rule : links.rules) {
+        relocate_text(rule.destination);
+        relocate_vector(rule.cache.prefixes);
+        relocate_vector(rule.inputs);
+        for (Samples& column : rule.inputs) column.compact(0);
+    }
+}
+
 }  // namespace
 
 Series::Series() = default;
+Series::Series(Series&& other) noexcept = default;
 Series::~Series() = default;
 
 Series::Series(const Series& other)
@@ -114,6 +128,19 @@ Steps Series::hash_content(HashChain& chain) const {
         for (const Samples& column : rule.inputs)
             for (Steps steps = hash_samples(column, chain); steps.step();) co_await kEndOfStep;
     }
+}
+
+std::uint64_t Series::compact(std::uint64_t cursor) {
+    if (cursor != 0) return samples.compact(cursor);
+    relocate_text(key_);
+    relocate_vector(labels_);
+    for (Label& label : std::span{labels_}.first(std::min(labels_.size(), kMaxRelocatedLabels))) {
+        relocate_text(label.name);
+        relocate_text(label.value);
+    }
+    relocate_object(links_);
+    if (links_ != nullptr) relocate_links(*links_);
+    return samples.compact(0);
 }
 
 }  // namespace keel::timeseries

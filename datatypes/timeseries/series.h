@@ -44,9 +44,12 @@ struct SeriesOptions {
 class Series {
   public:
     static constexpr Type kType = Type::timeseries;
+    // It bounds the time of one part of compaction.
+    static constexpr std::size_t kMaxRelocatedLabels = 128;
 
     Series();
     Series(const Series& other);
+    Series(Series&& other) noexcept;
     Series& operator=(const Series&) = delete;
     ~Series();
 
@@ -77,6 +80,7 @@ class Series {
     [[nodiscard]] std::size_t memory() const;
     [[nodiscard]] std::size_t allocations() const;
     [[nodiscard]] std::size_t count() const { return samples.stored_count(); }
+    std::uint64_t compact(std::uint64_t cursor);
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& out) const;
     static Result<std::unique_ptr<Series>> load(ModuleLoader& in);

@@ -17,6 +17,10 @@ constexpr Bytes kSeriesTypeNames[] = {kRedisTypeName, kOwnTypeName};
 constinit const TypeOps kOps = [] {
     TypeOps ops = extension::default_ops<Series>(kSeriesTypeNames);
     ops.make_index = make_label_index;
+    // The label index moves the Series object, because it points to it.
+    ops.compact = [](Entry& entry, std::uint64_t cursor) {
+        return static_cast<Series*>(entry.payload())->compact(cursor);
+    };
     ops.after_rename = relink_after_rename;
     ops.add_linked_keys = add_linked_keys;
     return ops;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/encodings/relocate.h"
 #include "protocol/base/size_class.h"
 #include "protocol/base/string_memory.h"
 
@@ -71,6 +72,21 @@ std::size_t Heap::memory() const {
     const std::size_t buckets = index_.bucket_count() == 1 ? 0 : index_.bucket_count();  // a single one is inline
     return vector_allocation_size(slots_) + allocation_size(buckets * sizeof(void*)) + item_count() * kItemBytes +
            text_bytes_;
+}
+
+std::uint64_t Heap::compact(std::uint64_t cursor) {
+    constexpr std::size_t kMaxCopiedItems = 128;
+    constexpr std::size_t kMaxHashedBytes = std::size_t{16} * 1024;
+    if (cursor == 0) relocate_vector(slots_);
+    if (cursor == 0 && index_.size() <= kMaxCopiedItems) index_ = Index{index_};  // the only way to move its buckets
+    return compact_some(cursor, slots_.size(), [this](std::size_t position) {
+        std::unique_ptr<Item>& item = slots_[position].item;
+        if (!item || item->text.size() > kMaxHashedBytes) return;
+        const auto node = index_.extract(item->text);  // it is freed last, so that the new node has another address
+        relocate_object(item);
+        relocate_text(item->text);
+        index_.emplace(item->text, item.get());
+    });
 }
 
 }  // namespace keel::top_k

@@ -34,6 +34,7 @@ class Heap {
 
     explicit Heap(std::size_t k) : slots_(k) {}
     Heap(const Heap& other);
+    Heap(Heap&&) noexcept = default;
 
     // Raises the count of an item, or inserts the item if its count is at least the lowest. Returns the expelled item.
     std::unique_ptr<Item> offer(Bytes text, std::uint32_t fingerprint, std::uint32_t count);
@@ -46,6 +47,8 @@ class Heap {
     [[nodiscard]] std::vector<const Slot*> ranking() const;
     [[nodiscard]] std::size_t item_count() const { return index_.size(); }
     [[nodiscard]] std::size_t memory() const;
+    // See TypeOps::compact. The cursor is a slot.
+    std::uint64_t compact(std::uint64_t cursor);
 
   private:
     using Index = std::unordered_map<Bytes, const Item*, BytesHash>;

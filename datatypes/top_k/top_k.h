@@ -42,6 +42,10 @@ class TopK {
     }
     [[nodiscard]] std::size_t allocations() const { return 4 + 2 * count(); }
     [[nodiscard]] std::size_t count() const { return heap_.item_count(); }
+    std::uint64_t compact(std::uint64_t cursor) {
+        if (cursor == 0) cells_.relocate();
+        return heap_.compact(cursor);
+    }
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& saver) const;
     static Result<std::unique_ptr<TopK>> load(ModuleLoader& in);

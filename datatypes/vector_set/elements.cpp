@@ -4,9 +4,19 @@
 #include <algorithm>
 #include <new>
 
+#include "datatypes/encodings/relocate.h"
 #include "protocol/base/check.h"
 
 namespace keel::vector_set {
+
+Elements::Elements(Elements&& other) noexcept
+    : by_node_(std::move(other.by_node_)),
+      fingerprints_(std::move(other.fingerprints_)),
+      with_attributes_(other.with_attributes_) {
+    by_name_.insert(other.by_name_.begin(), other.by_name_.end());
+    other.by_name_.clear();
+    bytes_ += std::exchange(other.bytes_, 0);
+}
 
 Elements::~Elements() {
     for (hnsw::NodeId node = 0; node < by_node_.size(); ++node) destroy(at(node));
@@ -62,6 +72,15 @@ void Elements::remove(hnsw::NodeId node) {
         fingerprints_.set(node, at(node)->attributes());
     }
     fingerprints_.set(by_node_.size(), {});
+}
+
+void Elements::relocate_element(hnsw::NodeId node) {
+    Element* element = at(node);
+    if (!is_sparse(element)) return;
+    auto& in_tree = const_cast<const Element*&>(*by_name_.find(element));  // the order stays the same
+    relocate(element, element->size());
+    in_tree = element;
+    store<void*>(by_node_[node], element);
 }
 
 }  // namespace keel::vector_set

@@ -43,6 +43,8 @@ class Elements {
     using ByName = absl::btree_set<const Element*, NameOrder, CountingAllocator<const Element*>>;
 
     Elements() = default;
+    // O(N log N): it builds the tree again, whose allocator points into this object.
+    Elements(Elements&& other) noexcept;
     ~Elements();
     Elements(const Elements&) = delete;
     Elements& operator=(const Elements&) = delete;
@@ -58,6 +60,10 @@ class Elements {
     bool add(Bytes name, Bytes attributes);
     void set_attributes(hnsw::NodeId node, Bytes attributes);
     void remove(hnsw::NodeId node);
+
+    // Compaction: moves the array, or one element.
+    void relocate_rows() { by_node_.relocate(); }
+    void relocate_element(hnsw::NodeId node);
 
   private:
     [[nodiscard]] Element* at(hnsw::NodeId node) const { return static_cast<Element*>(load<void*>(by_node_[node])); }

@@ -8,6 +8,12 @@ namespace keel::vector_set {
 constinit const TypeOps kOps = [] {
     TypeOps ops = extension::default_ops<VectorSet>(kModuleNames);
     ops.clone_in_steps = VectorSet::clone_in_steps;
+    ops.compact = [](Entry& entry, std::uint64_t cursor) {
+        constexpr std::size_t kMaxMovedElements = 256;
+        auto& set = *static_cast<VectorSet*>(entry.payload());
+        return set.count() > kMaxMovedElements ? set.compact(cursor)
+                                               : extension::compact_payload<VectorSet>(entry, cursor);
+    };
     return ops;
 }();
 

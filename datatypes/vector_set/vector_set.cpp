@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "datatypes/encodings/hash.h"
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/extension/extension.h"
 
 namespace keel::vector_set {
@@ -91,6 +92,18 @@ Steps VectorSet::hash_content(HashChain& chain) const {
         if (meter.add(point.size() + element.size())) co_await kEndOfStep;
     }
     chain.add(sum);
+}
+
+std::uint64_t VectorSet::compact(std::uint64_t cursor) {
+    if (cursor == 0) {
+        graph_.relocate_rows();
+        elements_.relocate_rows();
+        projection_.matrix.relocate();
+    }
+    return compact_some(cursor, count(), [this](std::size_t node) {
+        graph_.relocate_node(static_cast<hnsw::NodeId>(node));
+        elements_.relocate_element(static_cast<hnsw::NodeId>(node));
+    });
 }
 
 }  // namespace keel::vector_set

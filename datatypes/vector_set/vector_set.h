@@ -34,6 +34,8 @@ class VectorSet {
 
     VectorSet(const hnsw::Space& space, std::uint32_t m, Projection projection);
     VectorSet(const VectorSet& other);
+    // Only for a small set: see Elements.
+    VectorSet(VectorSet&&) noexcept = default;
     VectorSet& operator=(const VectorSet&) = delete;
     ~VectorSet() = default;
 
@@ -58,6 +60,7 @@ class VectorSet {
     [[nodiscard]] std::size_t count() const { return graph_.size(); }
     [[nodiscard]] std::size_t allocations() const { return count(); }
     [[nodiscard]] std::size_t memory() const;
+    std::uint64_t compact(std::uint64_t cursor);
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& saver) const;
     static Result<std::unique_ptr<VectorSet>> load(ModuleLoader& in);
@@ -68,7 +71,7 @@ class VectorSet {
 
     hnsw::Graph graph_;
     Elements elements_;
-    const Projection projection_;
+    Projection projection_;
     const std::uint64_t serial_number_;
     std::uint64_t insertions_ = 0;
 };

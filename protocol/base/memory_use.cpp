@@ -18,6 +18,8 @@
 
 #if defined(KEEL_JEMALLOC)
 #include <jemalloc/jemalloc.h>
+
+#include "protocol/base/sparse_memory.h"
 #endif
 #if defined(KEEL_SANITIZED)
 extern "C" std::size_t __sanitizer_get_current_allocated_bytes();  // GCC comes without the header that declares it
@@ -226,11 +228,23 @@ SlabUse slab_use(const void* p) noexcept {
     return use;
 }
 
+bool is_sparse(const SlabUse& use) noexcept { return use.regions > 1 && use.free_regions * 16 > use.regions; }
+
+// Returns the previous state.
+bool set_thread_cache(bool is_enabled) noexcept {
+    bool was_enabled = is_enabled;
+    std::size_t size = sizeof(was_enabled);
+    mallctl("thread.tcache.enabled", &was_enabled, &size, &is_enabled, sizeof(is_enabled));
+    return was_enabled;
+}
+
 }  // namespace
+
+bool is_sparse(const void* address) noexcept { return is_sparse(slab_use(address)); }
 
 void* copy_if_sparse(const void* from, std::size_t bytes) noexcept {
     const SlabUse before = slab_use(from);
-    if (before.regions <= 1 || before.free_regions * 16 <= before.regions) return nullptr;
+    if (!is_sparse(before)) return nullptr;
     // jemalloc fills one slab after the other. What it is at now may be thin, too, but will be full when it goes on.
     void* to = mallocx(bytes, MALLOCX_TCACHE_NONE);
     if (to == nullptr) return nullptr;
@@ -246,6 +260,8 @@ void free_moved(void* from, std::size_t) noexcept { dallocx(from, MALLOCX_TCACHE
 
 #elif defined(KEEL_SANITIZED)
 
+bool is_sparse(const void*) noexcept { return true; }
+
 // Every allocation moves whenever it may, so that the sanitizer reports each pointer that still leads to the old place.
 void* copy_if_sparse(const void* from, std::size_t bytes) noexcept {
     void* to = std::malloc(bytes);
@@ -256,10 +272,20 @@ void free_moved(void* from, std::size_t) noexcept { std::free(from); }
 
 #else
 
+bool is_sparse(const void*) noexcept { return false; }
 void* copy_if_sparse(const void*, std::size_t) noexcept { return nullptr; }
 void free_moved(void* from, std::size_t) noexcept { std::free(from); }
 
 #endif
+
+#if !defined(KEEL_JEMALLOC)
+namespace {
+bool set_thread_cache(bool is_enabled) noexcept { return is_enabled; }
+}  // namespace
+#endif
+
+DenseAllocations::DenseAllocations() noexcept : was_cached_(set_thread_cache(false)) {}
+DenseAllocations::~DenseAllocations() { set_thread_cache(was_cached_); }
 
 std::string allocator_report() {
     std::string out;

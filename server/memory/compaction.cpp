@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/namespaces.h"
 
 namespace keel {
 
@@ -42,10 +43,23 @@ bool Compaction::tight() const {
 std::uint64_t Compaction::lasting_holes() const {
     const std::uint64_t limit = settings_.max_bytes;
     const std::uint64_t borne = std::max(limit / 24, 4 * kOneMegabyte);
-    // Without a key to evict commands would be refused below maxmemory; under the other policies there may be none.
-    const bool evicts_any = evictable_keys(settings_.policy) == EvictableKeys::all;
-    if (left_holes_ <= borne || !evicts_any || !compactor_.has_keys() || keyspace_.namespaces() != nullptr) return 0;
-    return std::min(left_holes_ - borne, limit / 8);
+    if (left_holes_ <= borne) return 0;
+    // Without enough keys to evict, commands would be refused below maxmemory.
+    return std::min({left_holes_ - borne, limit / 8, evictable_bytes() / 2});
+}
+
+// Under the volatile policies, there may be no key to evict.
+std::uint64_t Compaction::evictable_bytes() const {
+    const Namespaces* const accounts = keyspace_.accounts();
+    if (accounts == nullptr) return 0;
+    const bool default_evicts = evictable_keys(settings_.policy) == EvictableKeys::all;
+    std::uint64_t bytes = default_evicts ? accounts->bytes() : 0;
+    for (const auto& space : accounts->named()) {
+        const bool evicts = evictable_keys(space->policy()) == EvictableKeys::all;
+        if (evicts && !default_evicts) bytes += space->bytes();
+        if (!evicts && default_evicts) bytes -= std::min(bytes, space->bytes());
+    }
+    return bytes;
 }
 
 void Compaction::owe(std::uint64_t evicted_bytes) {

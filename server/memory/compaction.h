@@ -66,6 +66,8 @@ class Compaction {
   private:
     void measure();
     [[nodiscard]] std::uint64_t holes() const;
+    // O(namespaces)
+    [[nodiscard]] std::uint64_t evictable_bytes() const;
     void begin();
     void give_back_pages();
     [[nodiscard]] bool is_hurried() const { return hurry_until_us_ != 0; }

@@ -96,7 +96,9 @@ std::size_t Index::pending_vectors() const {
 }
 
 std::size_t Index::memory() const {
-    return definition_bytes_ + synonym_bytes_ + contents_->memory() + backlog_.size() * kBacklogBytesPerKey;
+    const std::size_t rebuilt_bytes = rebuilt_ == nullptr ? 0 : rebuilt_->contents_->memory();
+    return definition_bytes_ + synonym_bytes_ + contents_->memory() + rebuilt_bytes +
+           backlog_.size() * kBacklogBytesPerKey;
 }
 
 // A short word or tag that no other document has takes about 64 bytes.
@@ -109,6 +111,7 @@ std::size_t Index::garbage_bytes() const {
     const std::size_t removals = std::min({deferred_removals_, pending_keys(), contents_->size()});
     const std::size_t unused = contents_->unused_bytes();
     std::size_t bytes = unused + backlog_.size() * kBacklogBytesPerKey;
+    if (rebuilt_ != nullptr) bytes += rebuilt_->contents_->memory();
     if (removals != 0) bytes += (std::max(contents_->memory(), unused) - unused) / contents_->size() * removals;
     for (const FieldId id : contents_->vector_fields()) bytes += contents_->field(id).vectors->garbage_bytes();
     return bytes;
@@ -117,7 +120,7 @@ std::size_t Index::garbage_bytes() const {
 bool Index::can_shrink() const { return contents_->keys().end() > kPageIds && contents_->keys().size() == 0; }
 
 bool Index::has_work() const {
-    return is_scanning() || pending_keys() != 0 || can_shrink() ||
+    return is_scanning() || pending_keys() != 0 || can_shrink() || rebuilt_ != nullptr || needs_rebuild() ||
            std::ranges::any_of(contents_->vector_fields(), [this](FieldId id) {
                const VectorIndex& vectors = *contents_->field(id).vectors;
                return vectors.pending_count() + vectors.dead_count() != 0 || !vectors.can_traverse() ||
@@ -136,6 +139,8 @@ void Index::start_scan() {
     scan_cursor_ = db_.size() == 0 ? std::nullopt : std::optional<std::uint64_t>{0};
     scanned_keys_ = 0;
     large_scanned_keys_.clear();
+    rebuilt_.reset();
+    may_rebuild_ = true;
     has_only_new_keys_ = false;
     is_scan_replayed_ = keyspace_.due_keys == DueKeys::show;
 }
@@ -172,6 +177,8 @@ void Index::extend(Definition definition, bool scans) {
     schema_ = std::make_shared<const Schema>(std::move(definition));
     definition_bytes_ = definition_bytes_of(schema_->definition());
     contents_->extend(schema_);
+    rebuilt_.reset();
+    may_rebuild_ = contents_->keys().size() == 0;
     if (scans || (text_fields != 0 && schema_->text_fields().size() != text_fields)) start_scan();
 }
 
@@ -188,11 +195,14 @@ void Index::add_synonyms(Bytes group, std::span<const Bytes> words, bool scans) 
         synonym_bytes_ += vector_allocation_size(groups) + string_allocation_size(group);
     }
     contents_->invalidate_text();
+    rebuilt_.reset();
+    may_rebuild_ = contents_->keys().size() == 0;
     if (scans) start_scan();
 }
 
 void Index::drop() {
     is_dropped_ = true;
+    rebuilt_.reset();
     loading_.clear();
     job_.reset();
 }
@@ -211,6 +221,7 @@ void Index::before_change(const Entry& entry) {
 
 void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
     if (entry != nullptr && !covers(*entry)) entry = nullptr;
+    if (rebuilt_ != nullptr) notify_rebuild(key, entry, urgency);
     // A reported key may be unchanged, so it does not count as new.
     if (!changing_skipped_keys_.empty() && changing_skipped_keys_.erase(hash_key(key)) != 0 && entry != nullptr)
         has_only_new_keys_ = false;
@@ -288,6 +299,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     } else {
         for (Reader* const reader : readers_) reader->before_apply(doc, entry, record_.is_live);
     }
+    if (rebuilt_ != nullptr) offer_to_rebuild(doc, entry, urgency);
     if (!is_sliced) return contents_->apply(doc, record_).finish();
     KEEL_DCHECK(job_ == nullptr);  // invariant 1: no document stays half applied
     job_ = std::make_unique<Job>(Job{doc, std::exchange(record_, {}), value_bytes_of(entry)});
@@ -382,9 +394,15 @@ bool Index::maintain_vectors() {
 }
 
 Progress Index::step(bool may_scan) {
-    if (can_shrink() && readers_.empty())
+    if (can_shrink() && readers_.empty()) {
+        rebuilt_.reset();
+        may_rebuild_ = true;
         retire(lazy_free_, std::exchange(contents_, std::make_unique<Contents>(schema_, synonyms_, lazy_free_)));
-    if (advance(may_scan, false) == Progress::working || maintain_vectors()) return Progress::working;
+    }
+    if (advance(may_scan, false) == Progress::working) return Progress::working;
+    if (rebuilt_ == nullptr && needs_rebuild()) start_rebuild();
+    const bool has_rebuilt = rebuilt_ != nullptr && continue_rebuild();
+    if (maintain_vectors() || has_rebuilt) return Progress::working;
     return has_work() ? Progress::waiting : Progress::idle;
 }
 

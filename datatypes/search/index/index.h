@@ -11,6 +11,9 @@
 //   2. While a reader keeps the index frozen, its contents do not change, except that vectors are linked.
 //   3. A write never waits for a reader, unless the backlog may not fit in maxmemory (Catalog::delays_writers()).
 //   4. Readers are notified before a key or its document changes.
+//
+// The columns of the Contents never shrink, because they are indexed by id. When most ids are free, a second Index is
+// built from the remaining documents in the order of their ids, and its Contents replace the old ones (rebuild.cpp).
 #pragma once
 
 #include <absl/container/btree_map.h>
@@ -67,7 +70,7 @@ class Index {
     [[nodiscard]] double scanned_share() const;
     [[nodiscard]] std::size_t pending_keys() const { return backlog_.size() + loading_.size() + (job_ ? 1 : 0); }
     [[nodiscard]] std::size_t pending_vectors() const;
-    // Of the definition, the synonyms, the contents and the backlog.
+    // Of the definition, the synonyms, the contents, a rebuild and the backlog.
     [[nodiscard]] std::size_t memory() const;
     // About the most that the writes which it has not applied yet can add to that.
     [[nodiscard]] std::size_t max_backlog_growth() const;
@@ -136,6 +139,12 @@ class Index {
     void scan_some();
     Progress advance(bool may_scan, bool blocks);
     bool maintain_vectors();
+    [[nodiscard]] bool needs_rebuild() const;
+    void start_rebuild();
+    bool continue_rebuild();
+    void finish_rebuild();
+    void notify_rebuild(Bytes key, const Entry* entry, Urgency urgency);
+    void offer_to_rebuild(DocId doc, const Entry* entry, Urgency urgency);
 
     Keyspace& keyspace_;
     const Database& db_;
@@ -179,6 +188,11 @@ class Index {
     std::size_t frozen_readers_ = 0;
     std::shared_ptr<const void> link_hold_ = std::make_shared<char>();
     Failures failures_;
+    std::unique_ptr<Index> rebuilt_;  // null unless a rebuild is running
+    DocId rebuilt_until_ = 0;         // the keys with lower ids have been passed to it
+    // False after SKIPINITIALSCAN has left documents without newer fields or synonyms, which a rebuild would add, and
+    // after a rebuild could not read a value from the tier.
+    bool may_rebuild_ = true;
     bool is_dropped_ = false;
 };
 

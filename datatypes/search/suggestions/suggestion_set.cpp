@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstring>
 
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/extension/extension.h"
 #include "datatypes/search/suggestions/type.h"
 #include "datatypes/search/text/tokenizer.h"
@@ -89,6 +90,21 @@ void free_tree(Node* tree) {
     ::operator delete(tree);
 }
 
+// A cursor is a position: the root is in the middle of all 64-bit numbers, and a child is `step` away from its parent.
+// Returns the position at which `nodes_left` ran out, or 0. The rare nodes below 64 levels stay where they are.
+std::uint64_t compact_tree(Node*& tree, std::uint64_t position, std::uint64_t step, std::uint64_t cursor,
+                           int& nodes_left) {
+    if (tree == nullptr) return 0;
+    if (step != 0 && cursor < position) {
+        if (const auto next = compact_tree(tree->left, position - step, step / 2, cursor, nodes_left)) return next;
+    }
+    if (cursor <= position) {
+        if (nodes_left-- == 0) return position;
+        relocate(tree, tree->bytes());
+    }
+    return step == 0 ? 0 : compact_tree(tree->right, position + step, step / 2, cursor, nodes_left);
+}
+
 template <typename Visit>
 Steps visit_in_order(const Node* node, Visit visit) {
     StepMeter meter;
@@ -121,9 +137,18 @@ std::uint16_t count_characters(Bytes text) {
 SuggestionSet::SuggestionSet(const SuggestionSet& other)
     : root_(copy_tree(other.root_)), count_(other.count_), node_bytes_(other.node_bytes_) {}
 
+SuggestionSet::SuggestionSet(SuggestionSet&& other) noexcept
+    : root_(std::exchange(other.root_, nullptr)), count_(other.count_), node_bytes_(other.node_bytes_) {}
+
 SuggestionSet::~SuggestionSet() { free_tree(root_); }
 
 std::size_t SuggestionSet::memory() const { return allocation_size(sizeof(*this)) + node_bytes_; }
+
+std::uint64_t SuggestionSet::compact(std::uint64_t cursor) {
+    constexpr std::uint64_t kRootPosition = std::uint64_t{1} << 63;
+    int nodes_left = 64;
+    return compact_tree(root_, kRootPosition, kRootPosition / 2, cursor, nodes_left);
+}
 
 const Node* SuggestionSet::find(Bytes text) const {
     std::string scratch;

@@ -62,6 +62,7 @@ class SuggestionSet {
 
     SuggestionSet() = default;
     SuggestionSet(const SuggestionSet& other);
+    SuggestionSet(SuggestionSet&& other) noexcept;
     SuggestionSet& operator=(const SuggestionSet&) = delete;
     ~SuggestionSet();
 
@@ -74,6 +75,7 @@ class SuggestionSet {
     [[nodiscard]] std::size_t memory() const;
     [[nodiscard]] std::size_t allocations() const { return count_ + 1; }
     [[nodiscard]] std::size_t count() const { return count_; }
+    std::uint64_t compact(std::uint64_t cursor);
     Steps hash_content(HashChain& chain) const;
     Steps save(Saver& saver) const;
     static Result<std::unique_ptr<SuggestionSet>> load(ModuleLoader& in);

@@ -4,6 +4,7 @@
 #include <bit>
 
 #include "datatypes/encodings/hash.h"
+#include "datatypes/encodings/relocate.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/timeseries/query/hooks.h"
 
@@ -30,6 +31,23 @@ void LabelIndex::remove(const Entry& entry) {
 
 // An estimate: the nodes of a B-tree are about three quarters full.
 std::size_t LabelIndex::memory_bytes() const { return sizeof(*this) + postings_.size() * sizeof(Posting) * 4 / 3; }
+
+// A running query knows each series by its address.
+void LabelIndex::relocate_payload(Entry& entry) {
+    auto* series = static_cast<Series*>(entry.payload());
+    if (!observers_.empty() || series->labels().size() > Series::kMaxRelocatedLabels || !is_sparse(series)) return;
+    remove_postings(*series);
+    relocate_object(series);
+    entry.set_payload(entry.form(), series);
+    add_postings(*series);
+}
+
+// A query keeps no iterator across steps, since writes change the postings too.
+bool LabelIndex::compact() {
+    const auto next = reinsert_run(postings_, postings_.lower_bound(next_compacted_));
+    next_compacted_ = next == postings_.end() ? Posting{} : *next;
+    return next != postings_.end();
+}
 
 void LabelIndex::add_postings(const Series& series) {
     for (const auto& label : series.labels()) postings_.insert({label_hash(label.name, label.value), &series});

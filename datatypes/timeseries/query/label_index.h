@@ -39,6 +39,8 @@ class LabelIndex final : public KeyIndex {
     void add(Entry& entry) override;
     void remove(const Entry& entry) override;
     [[nodiscard]] std::size_t memory_bytes() const override;
+    void relocate_payload(Entry& entry) override;
+    bool compact() override;
 
     void add_postings(const Series& series);
     void remove_postings(const Series& series);
@@ -50,6 +52,7 @@ class LabelIndex final : public KeyIndex {
 
   private:
     Postings postings_;
+    Posting next_compacted_{};  // only compared
     std::vector<Observer*> observers_;
 };
 
