@@ -8,6 +8,7 @@
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/key_index.h"
 #include "datatypes/keyspace/namespaces.h"
+#include "datatypes/search/index/catalog.h"
 #include "protocol/base/log.h"
 #include "protocol/base/memory_cgroup.h"
 #include "protocol/base/number.h"
@@ -210,13 +211,17 @@ void MemoryAccounts::give_back() {
     server_.compaction.hurry();
     server_.tracking.cron();
     server_.scripting->collect_garbage();
+    // A server that is full of data is always short, and its small cursors must still work.
+    const std::uint64_t much = guard.margin_bytes() / 2;
+    if (guard.restrictions().pauses_output && server_.keyspace.views.retained_bytes >= much)
+        server_.keyspace.search->cursors.close_largest_idle(much);
 }
 
 void MemoryAccounts::purge() {
     if (allocator_figures().dirty > guard.margin_bytes() / 16) static_cast<void>(purge_allocator());
 }
 
-std::uint64_t MemoryAccounts::close_clients(std::uint64_t bytes) { return server_.clients.close_largest(bytes); }
+bool MemoryAccounts::close_clients(std::uint64_t bytes) { return server_.clients.close_largest(bytes); }
 
 bool MemoryAccounts::disconnect_replica() { return server_.replicator.node().replicas().drop_for_memory(); }
 

@@ -43,7 +43,7 @@ class MemoryAccounts final : public MemoryGuard::Host {
     void restrict(const MemoryGuard::Restrictions& restrictions) override;
     void give_back() override;
     void purge() override;
-    std::uint64_t close_clients(std::uint64_t bytes) override;
+    bool close_clients(std::uint64_t bytes) override;
     bool disconnect_replica() override;
 
     [[nodiscard]] PoolUse named_pool_use() const;

@@ -180,6 +180,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
         return std::ranges::any_of(replicator.node().voters().record().voters.all,
                                    [host](const repl::Voter& voter) { return voter.address.host == host; });
     });
+    clients.on_closed_for_memory([this] { memory.guard.note_closed_client(); });
     acceptor.set_room_check([this] { return memory.has_room_for_connection(); });
     after_command.set_events(&key_events);
     after_command.set_keyspace(&keyspace);

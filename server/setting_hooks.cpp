@@ -199,7 +199,7 @@ void SettingHooks::apply(std::span<const Hook> hooks) {
     apply_process_settings();
     feed_watchdog(settings);
     server_.apply_settings();
-    server_.memory.guard.watch();
+    server_.memory.guard.measure();
     if (std::ranges::count(hooks, Hook::keys) != 0) server_.file_encryption->apply_keys();
     if (std::exchange(max_memory_bytes_, settings.memory.wanted_max.bytes) != settings.memory.wanted_max.bytes)
         enforce_new_memory_limit(server_);

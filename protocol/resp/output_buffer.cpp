@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "protocol/base/memory_use.h"
 #include "protocol/resp/output_buffer.h"
 
 #include <algorithm>
 #include <cstdlib>
 #include <new>
+
+#include "protocol/base/memory_use.h"
 
 namespace keel {
 
@@ -72,6 +73,13 @@ bool OutputBuffer::overflows(std::size_t n) {
     if (bound_ == Bound::none || allocated_ + n < kAlwaysAllowed) [[likely]]
         return false;
     if (has_overflowed() || n <= allocatable_bytes()) return has_overflowed();
+    // A reply of a few large values shares them with their keys, and needs almost no memory.
+    constexpr std::uint32_t kFewChunks = 256;
+    if (chunks_ <= kFewChunks) {
+        ReferencedBytes referenced;
+        add_referenced_bytes(referenced);
+        if (allocated_ - (referenced.total - referenced.sole_owner) + n < kAlwaysAllowed) return false;
+    }
     bound_ = Bound::overflowed;
     Chunk* const chunk = allocate(kLargestChunk);  // an I/O thread may be sending the old tail
     push_tail(chunk, reinterpret_cast<char*>(chunk) + kLargestChunk);

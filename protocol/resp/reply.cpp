@@ -2,6 +2,7 @@
 #include "protocol/resp/reply.h"
 
 #include "protocol/base/check.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/number.h"
 
 namespace keel {
@@ -47,7 +48,8 @@ void Reply::long_bulk(char prefix, Bytes before, Bytes bytes) {
     if (muted_) return;
     const std::size_t size = before.size() + bytes.size();
     const std::size_t most = kHeaderBytes + size + 2;
-    if (out_->room() < most && most < OutputBuffer::kLarge) {  // across two chunks
+    // Across two chunks. Unlike a reservation, append() allocates nothing in a buffer that overflows.
+    if (out_->room() < most && (most < OutputBuffer::kLarge || out_->has_overflowed() || most > allocatable_bytes())) {
         long_header(prefix, static_cast<std::int64_t>(size));
         out_->append(before);
         out_->append(bytes);

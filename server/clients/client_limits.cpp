@@ -18,6 +18,31 @@
 
 namespace keel {
 
+namespace {
+
+struct MemoryHolder {
+    Connection* connection;
+    std::uint64_t bytes;         // beyond those of an idle connection
+    std::uint64_t shared_bytes;  // of `bytes`: messages that other subscribers hold too
+};
+
+// A value that a reply shares with its key is data, and closing the client would not free it. O(chunks of output)
+MemoryHolder holder_of(Connection& connection, std::size_t idle_bytes) {
+    OutputBuffer::ReferencedBytes referenced;
+    connection.output.add_referenced_bytes(referenced);
+    const std::size_t held =
+        connection.accounted - std::min(connection.accounted, idle_bytes + connection.transport_bytes);
+    const std::size_t shared = std::min<std::size_t>(referenced.total - referenced.sole_owner, held);
+    if (connection.subscribed() || connection.monitor) return {&connection, held, shared};
+    return {&connection, held - shared, 0};
+}
+
+bool is_obeyed_link(const Connection& connection) {
+    return connection.is_obeyed || connection.client_class == ClientClass::primary;
+}
+
+}  // namespace
+
 // ---- Memory of all clients ----
 
 void ClientLimits::account(Connection& connection) {
@@ -59,29 +84,38 @@ std::vector<Connection*> ClientLimits::largest_first() {
     return largest;
 }
 
-std::uint64_t ClientLimits::close_largest(std::uint64_t bytes) {
-    const auto held_by = [](const Connection* one) {
-        return one->accounted - std::min(one->accounted, kIdleBytes + one->transport_bytes);
-    };
-    std::vector<Connection*> largest = largest_first();
+bool ClientLimits::close_largest(std::uint64_t bytes) {
+    constexpr std::uint64_t kMinTotalBytes = std::uint64_t{512} * 1024;
+    std::vector<MemoryHolder> holders;
+    std::uint64_t total = 0;
     std::uint64_t most = 0;
-    for (const Connection* const connection : largest) most = std::max<std::uint64_t>(most, held_by(connection));
-    std::uint64_t freed = 0;
-    std::uint64_t closed = 0;
-    for (Connection* const connection : largest) {
-        if (freed >= bytes) break;
-        if (connection->closing || held_by(connection) <= most / 16) continue;
-        freed += held_by(connection);
-        ++closed;
-        close_for_memory(*connection);
+    for (Connection* const connection : largest_first()) {
+        const MemoryHolder& holder = holders.emplace_back(holder_of(*connection, kIdleBytes));
+        total += holder.bytes;
+        most = std::max(most, holder.bytes);
     }
-    return closed;
+    if (total < kMinTotalBytes) return false;
+    std::ranges::stable_sort(holders, std::greater{}, [](const MemoryHolder& one) {
+        return std::pair{!one.connection->no_evict, one.bytes};
+    });
+    std::uint64_t freed = 0;
+    std::uint64_t spared_bytes = most / 16;
+    for (const MemoryHolder& holder : holders) {
+        if (freed >= bytes) break;
+        if (holder.connection->closing || holder.bytes <= spared_bytes) continue;
+        // A message is freed with the last subscriber that lacks it, so those that are as far behind go together.
+        if (holder.shared_bytes > holder.bytes / 2) spared_bytes = std::max(spared_bytes, holder.bytes / 2);
+        freed += holder.bytes - holder.shared_bytes;
+        close_for_memory(*holder.connection);
+    }
+    return true;
 }
 
 void ClientLimits::close_for_memory(Connection& connection) {
     log_warning("Closing a client that holds {}, because memory-limit is reached: {}",
                 human_bytes(connection.memory_bytes()), client_log_line(connection, deps_.clock.wall_ms()));
     ++deps_.stats.evicted_clients;
+    note_closed_for_memory_();
     deps_.sessions.close(connection);
 }
 
@@ -162,8 +196,13 @@ bool ClientLimits::must_delay_large_argument(Connection& connection, std::size_t
 
 bool ClientLimits::must_refuse_large_argument(const Connection& connection, std::size_t bytes) const {
     const std::size_t of_others = memory_bytes_ - std::min(memory_bytes_, idle_bytes() + connection.large_bytes);
-    const bool is_obeyed = connection.is_obeyed || connection.client_class == ClientClass::primary;
-    return !is_obeyed && bytes > PoolRoom::free_bytes() && bytes - PoolRoom::free_bytes() > of_others;
+    const std::uint64_t free = PoolRoom::free_bytes();
+    return !is_obeyed_link(connection) && bytes > free && bytes - free > of_others;
+}
+
+bool ClientLimits::lacks_room_for_copies(const Connection& connection, std::size_t bytes) {
+    const std::uint64_t copied = (connection.large_copies - 1U) * (connection.large_bytes + bytes);
+    return copied > PoolRoom::kMinRequestBytes && bytes + copied > allocatable_bytes() && !is_obeyed_link(connection);
 }
 
 void ClientLimits::set_large_argument_bytes(Connection& connection, std::size_t bytes) {

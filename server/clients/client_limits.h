@@ -16,6 +16,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
+#include <utility>
 #include <vector>
 
 #include "conf/settings/clients.h"
@@ -57,8 +59,9 @@ class ClientLimits {
     void evict_clients();
     // The part of memory_bytes() that idle connections would take too.
     [[nodiscard]] std::size_t idle_bytes() const { return deps_.connections.size() * kIdleBytes + transport_bytes_; }
-    // For the MemoryGuard. Closes the largest clients until `bytes` are freed, and returns their number.
-    std::uint64_t close_largest(std::uint64_t bytes);
+    // For the MemoryGuard. Closes the largest clients until `bytes` are freed. False if all of them hold too little.
+    bool close_largest(std::uint64_t bytes);
+    void on_closed_for_memory(std::function<void()> note) { note_closed_for_memory_ = std::move(note); }
     void set_pool(std::uint64_t pool_bytes, bool is_short);
 
     // ---- Input ----
@@ -73,6 +76,8 @@ class ClientLimits {
     [[nodiscard]] bool must_delay_large_argument(Connection& connection, std::size_t bytes);
     // Whether it would not fit even if all other clients were closed.
     [[nodiscard]] bool must_refuse_large_argument(const Connection& connection, std::size_t bytes) const;
+    // Whether the copies that its command will make do not fit now. The MemoryGuard cannot act during a command.
+    [[nodiscard]] static bool lacks_room_for_copies(const Connection& connection, std::size_t bytes);
     void close_for_memory(Connection& connection);
     void set_large_argument_bytes(Connection& connection, std::size_t bytes);
     [[nodiscard]] OversizedRequests& oversized() { return oversized_; }
@@ -128,6 +133,7 @@ class ClientLimits {
     std::deque<std::uint64_t> large_unauthenticated_;  // ids, the oldest first
     UploadQueue uploads_;
     OversizedRequests oversized_;
+    std::function<void()> note_closed_for_memory_ = [] {};
 };
 
 }  // namespace keel

@@ -72,6 +72,8 @@ struct Connection final : Session {
     bool news = false;       // meanwhile there was more to read,
     bool more_said = false;  //   or to write
 
+    std::uint8_t large_copies = 1;  // how many times the command holds `large_bytes` in memory
+
     RequestParser parser;
     BatchWait::Arrivals arrivals;
     Bytes refusal;  // it is told this, and closed, as soon as its TLS stands

@@ -3,6 +3,8 @@
 
 #include <absl/cleanup/cleanup.h>
 
+#include <algorithm>
+#include <array>
 #include <string>
 #include <utility>
 
@@ -40,6 +42,18 @@ std::size_t encoded_bytes(std::span<const Bytes> words) {
     std::size_t bytes = 3 + digits(words.size());
     for (const Bytes word : words) bytes += 5 + digits(word.size()) + word.size();
     return bytes;
+}
+
+// How many times the command of a multibulk request holds its large arguments in memory. Strings and arrays keep the
+// block that has received them. A message is encoded for each protocol version.
+[[gnu::noinline]] std::uint8_t copies_of_arguments(Bytes request) {
+    constexpr std::array<Bytes, 12> kKeepers{"set",    "setex",  "psetex", "setnx",  "getset",   "mset",
+                                             "msetnx", "msetex", "arset",  "armset", "arinsert", "arring"};
+    for (int header = 0; header < 2; ++header) request.remove_prefix(request.find('\n') + 1);
+    const Bytes name = request.substr(0, request.find('\r'));
+    const auto is_named = [name](Bytes command) { return equal_nocase(name, command); };
+    if (std::ranges::any_of(kKeepers, is_named)) return 1;
+    return is_named("publish") || is_named("spublish") ? 4 : 2;
 }
 
 // Only an inline request can have so many words before AUTH. Encoded as multibulk, it would become a protocol error.
@@ -169,14 +183,17 @@ std::size_t RequestBatch::parse(Connection& connection, Bytes input) {
         if (!large || *large > deps_.settings.clients.query_buffer_limit_bytes) break;
         run();  // a session that parks now keeps its input as bytes
         if (session.parked != Parked::no || session.closing) break;
-        if (deps_.limits.must_refuse_large_argument(connection, *large)) {
-            parser.refuse(Error{fmt::format(
-                "OOM an argument of {} bytes does not fit into memory-limit. The connection is closed", *large)});
-            continue;
-        }
-        if (deps_.limits.must_delay_large_argument(connection, *large)) {
+        if (connection.large_bytes == 0) connection.large_copies = copies_of_arguments(input.substr(taken));
+        const bool never_fits = deps_.limits.must_refuse_large_argument(connection, *large);
+        if (!never_fits && deps_.limits.must_delay_large_argument(connection, *large)) {
             deps_.dispatcher.wait_for_room(session);
             break;
+        }
+        if (never_fits || ClientLimits::lacks_room_for_copies(connection, *large)) {
+            parser.refuse(Error{fmt::format(
+                "OOM an argument of {} bytes does not fit into memory-limit. The connection is closed", *large)});
+            deps_.limits.set_large_argument_bytes(connection, 0);
+            continue;
         }
         LargeBlock block{*large, sizeof(Block)};
         deps_.limits.set_large_argument_bytes(connection, connection.large_bytes + block.allocated_bytes());

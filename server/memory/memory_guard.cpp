@@ -2,6 +2,7 @@
 #include "server/memory/memory_guard.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "server/core/scheduler.h"
 
@@ -13,6 +14,7 @@ constexpr std::uint64_t kMaxMarginBytes = std::uint64_t{128} << 20;
 constexpr std::uint64_t kProgramCodeBytes = std::uint64_t{4} << 20;  // which the kernel would keep reading from disk
 constexpr std::int64_t kGuardLookUs = 2'000;
 constexpr std::int64_t kGiveBackUs = 20'000;
+constexpr std::int64_t kPageReturnUs = 100'000;
 constexpr std::int64_t kWriterPatienceUs = 1'000'000;
 constexpr std::int64_t kShortageMemoryUs = 60'000'000;
 }  // namespace
@@ -57,6 +59,20 @@ std::int64_t MemoryGuard::measure_room() {
     return room;
 }
 
+void MemoryGuard::measure() {
+    if (settings_.limit_bytes == 0)
+        set_max_malloced_bytes(UINT64_MAX);
+    else
+        measure_room();
+    next_look_us_ = 0;
+    watch();
+}
+
+void MemoryGuard::note_closed_client() {
+    ++counters.closed_clients;
+    short_at_us_ = clock_.steady_us();
+}
+
 void MemoryGuard::look() {
     if (settings_.limit_bytes == 0) {
         set_max_malloced_bytes(watch_from_bytes_ = UINT64_MAX);
@@ -75,7 +91,10 @@ void MemoryGuard::look() {
     }
     if (room < 2 * margin) low_at_us_ = now_us;
     if (room < margin) short_at_us_ = now_us;
-    if (room > 0) no_room_since_us_.reset();
+    if (room > 0) {
+        no_room_since_us_ = unexplained_since_us_ = std::nullopt;
+        data_with_room_ = host_.data_bytes();
+    }
     raise_ceiling(room);
 
     Restrictions wanted;
@@ -100,14 +119,13 @@ bool MemoryGuard::relieve(std::int64_t room, std::int64_t now_us) {
     const bool is_urgent = is_overdue || lacking > margin_bytes();
     const Holders held = host_.holders();
     const std::uint64_t much = margin_bytes() / 2;
+    const auto unexplained_since_us = std::exchange(unexplained_since_us_, std::nullopt);
     if (held.freeing_bytes > lacking && !is_urgent) return true;
     const std::uint64_t of_writes = held.draining_bytes + held.replica_bytes;
     if (held.client_bytes >= much && (held.client_bytes >= of_writes || is_urgent)) {
         const std::uint64_t needed = lacking + much / 2;
         if (held.freeing_bytes >= needed && !is_overdue) return true;
-        const std::uint64_t closed = host_.close_clients(std::min(needed, held.client_bytes));
-        counters.closed_clients += closed;
-        if (closed != 0) {
+        if (host_.close_clients(std::min(needed, held.client_bytes))) {
             no_room_since_us_ = now_us;
             return false;
         }
@@ -118,20 +136,24 @@ bool MemoryGuard::relieve(std::int64_t room, std::int64_t now_us) {
         return true;
     }
     if (of_writes + held.freeing_bytes >= much || (held.hole_bytes >= much && !is_overdue)) return true;
-    lower_ceiling(lacking);
-    return false;
+    return lower_ceiling(lacking, unexplained_since_us.value_or(now_us), now_us);
 }
 
 // Evicted keys leave holes that new keys fill, so a footprint that merely stays the same is no reason to evict more.
-void MemoryGuard::lower_ceiling(std::uint64_t lacking_bytes) {
-    if (ceiling_bytes_ && footprint_bytes_ <= footprint_at_drop_ + margin_bytes() / 8) return;
+bool MemoryGuard::lower_ceiling(std::uint64_t lacking_bytes, std::int64_t since_us, std::int64_t now_us) {
+    if (ceiling_bytes_ && footprint_bytes_ <= footprint_at_drop_ + margin_bytes() / 8) return false;
+    const std::uint64_t data = host_.data_bytes();
+    if (data < data_with_room_ + lacking_bytes / 2 && now_us - since_us < kPageReturnUs) {  // invariant 2
+        unexplained_since_us_ = since_us;
+        return true;
+    }
     const std::uint64_t excess =
         ceiling_bytes_ ? footprint_bytes_ - footprint_at_drop_ : lacking_bytes + margin_bytes() / 2;
-    const std::uint64_t data = host_.data_bytes();
     const std::uint64_t ceiling = std::max(data - std::min(data, excess), kMinMarginBytes);
     ceiling_bytes_ = std::min(ceiling, ceiling_bytes_.value_or(ceiling));
     footprint_at_drop_ = footprint_bytes_;
     ++counters.ceiling_drops;
+    return false;
 }
 
 void MemoryGuard::raise_ceiling(std::int64_t room) {

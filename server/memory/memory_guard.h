@@ -13,7 +13,8 @@
 //
 // Invariants:
 //   1. The pool may use the part of `maxmemory` that data does not, so nothing is refused while it would fit.
-//   2. The ceiling falls only when nothing else can yield, and falls again only if the footprint has grown since.
+//   2. The ceiling falls only when nothing else can yield, and falls again only if the footprint has grown since. Unless
+//      the data itself has grown, the shortage must have lasted: pages that a client has held return with a delay.
 //   3. The guard acts between commands.
 //
 // Not here: who holds what (server/memory_accounts.h), and eviction (limit.h).
@@ -56,8 +57,8 @@ class MemoryGuard {
         virtual void give_back() = 0;
         // Returns free pages to the kernel at once.
         virtual void purge() = 0;
-        // The largest first, until that many bytes are freed. Returns their number.
-        virtual std::uint64_t close_clients(std::uint64_t bytes) = 0;
+        // The largest first, until that many bytes are freed. False if that would free too little.
+        virtual bool close_clients(std::uint64_t bytes) = 0;
         virtual bool disconnect_replica() = 0;
 
       protected:
@@ -68,7 +69,7 @@ class MemoryGuard {
         std::uint64_t give_backs = 0;
         std::uint64_t output_pauses = 0;
         std::uint64_t write_delays = 0;
-        std::uint64_t closed_clients = 0;
+        std::uint64_t closed_clients = 0;  // each client
         std::uint64_t closed_replicas = 0;
         std::uint64_t ceiling_drops = 0;
     };
@@ -82,8 +83,12 @@ class MemoryGuard {
     // In each iteration. Returns true if it may have closed or written to a client.
     bool work() { return malloced_bytes() >= watch_from_bytes_ && look_if_due(); }
     [[nodiscard]] std::int64_t next_work_us() const;
-    // Periodically, and after a change of the settings.
+    // Periodically.
     void look();
+    // After a change of the settings, so that the next command sees the new limit. The steps follow in this iteration.
+    void measure();
+    // By close_clients(), or because its input or output could not grow.
+    void note_closed_client();
     // A forked child copies pages without any allocation, so the guard looks often until its next look().
     void watch() { watch_from_bytes_ = 0; }
 
@@ -104,7 +109,8 @@ class MemoryGuard {
     std::int64_t measure_room();
     // Returns whether writers must wait.
     bool relieve(std::int64_t room, std::int64_t now_us);
-    void lower_ceiling(std::uint64_t lacking_bytes);
+    // Returns whether writers must wait for its decision.
+    bool lower_ceiling(std::uint64_t lacking_bytes, std::int64_t since_us, std::int64_t now_us);
     void raise_ceiling(std::int64_t room);
     [[nodiscard]] std::uint64_t pool_bytes() const;
     void enforce(const Restrictions& wanted);
@@ -120,6 +126,8 @@ class MemoryGuard {
     std::optional<std::int64_t> low_at_us_;    // when room was last under two margins
     std::optional<std::int64_t> short_at_us_;  // and under one
     std::optional<std::int64_t> no_room_since_us_;
+    std::optional<std::int64_t> unexplained_since_us_;  // neither a holder nor new data accounts for the shortage
+    std::uint64_t data_with_room_ = 0;                  // at the last look that found room
     std::optional<std::uint64_t> ceiling_bytes_;
     std::uint64_t footprint_at_drop_ = 0;  // of the ceiling
 };
