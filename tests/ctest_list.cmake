@@ -348,7 +348,7 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket test_verify
-              test_voters_membership test_consistency_clients test_store_faults)
+              test_voters_membership test_consistency_clients test_store_faults test_memory_limit test_memory_pool)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_namespace_feed test_settings_cluster test_settings_comparison test_admission_matrix test_acl_databases
                test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence
@@ -490,6 +490,12 @@ if(long)
   add_entry(stores ${pytest} test_store_faults.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
   set_tests_properties(stores PROPERTIES LABELS e2e TIMEOUT 7200
     ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_PEER_SERVER=${KEEL_PEER_SERVER};KEEL_ROUNDS=20")
+endif()
+# Every load in a cgroup, in every deployment, alone and in combinations. e2e.memory_limit has a few combinations.
+if(long)
+  add_entry(e2e.memory_limit.matrix ${pytest} test_memory_limit.py WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/e2e)
+  set_tests_properties(e2e.memory_limit.matrix PROPERTIES LABELS e2e TIMEOUT 7200
+    ENVIRONMENT "KEEL_SERVER=$<TARGET_FILE:keel-server>;KEEL_ROUNDS=6;PYTHONDONTWRITEBYTECODE=1")
 endif()
 # Search against its model: one seed in e2e.search_model, here 12 others.
 if(long)

@@ -38,5 +38,18 @@ TEST_CASE("memory cgroup: the lowest limit of the cgroup and its ancestors count
     std::filesystem::remove_all(root);
 }
 
+TEST_CASE("memory cgroup: socket buffers count only in a cgroup of version 2 that has a limit") {
+    const std::string root = std::filesystem::temp_directory_path() / ("keel-cgroup-" + std::to_string(::getpid()));
+    std::filesystem::create_directories(root + "/fs/a");
+    std::ofstream{root + "/cgroup"} << "0::/a\n";
+    std::ofstream{root + "/mountinfo"} << "30 23 0:26 / " << root << "/fs rw - cgroup2 cgroup2 rw\n";
+    std::ofstream{root + "/fs/a/memory.stat"} << "anon 100\nsock 4096\nshmem 7\n";
+    std::ofstream{root + "/fs/a/memory.max"} << "max\n";
+    CHECK(cgroup_socket_bytes(root) == 0U);
+    std::ofstream{root + "/fs/a/memory.max"} << "1000000\n";
+    CHECK(cgroup_socket_bytes(root) == 4096U);
+    std::filesystem::remove_all(root);
+}
+
 }  // namespace
 }  // namespace keel

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "protocol/resp/output_buffer.h"
 
+#include <absl/cleanup/cleanup.h>
+
 #include <catch2/catch.hpp>
 #include <random>
 #include <string>
 #include <vector>
 
+#include "protocol/base/memory_use.h"
 #include "protocol/base/random.h"
 #include "tests/support/seed.h"
 
@@ -290,5 +293,29 @@ TEST_CASE("output buffer: random writing and consuming agree with a plain string
         out.consume(model.size());
         REQUIRE(out.memory_bytes() == 0);
         REQUIRE(out.chunk_count() == 0);
+    }
+}
+
+TEST_CASE("output buffer: without memory, a bounded buffer stops growing and gives no bytes") {
+    constexpr std::size_t kMegabyte = std::size_t{1} << 20;
+    set_max_malloced_bytes(0);
+    const absl::Cleanup restore = [] { set_max_malloced_bytes(UINT64_MAX); };
+    OutputBuffer out;
+    out.set_bounded(true);
+
+    const SharedChunk value{std::string(4 * kMegabyte, 'v')};
+    out.append_shared(value);
+    out.append("\r\n");
+    CHECK_FALSE(out.has_overflowed());  // what it shares takes no memory
+    out.clear();
+
+    for (const std::size_t size : {std::size_t{100}, std::size_t{10'000}, 2 * kMegabyte}) {
+        const std::string text(size, 'x');
+        const OutputBuffer::Mark mark = out.begin_deferred();
+        for (std::size_t written = 0; written < 4 * kMegabyte; written += size) out.append(text);
+        out.end_deferred(mark, "*1\r\n");
+        CHECK(out.has_overflowed());
+        CHECK(out.memory_bytes() < 2 * kMegabyte);
+        CHECK(pending(out).empty());
     }
 }
