@@ -14,6 +14,11 @@ def used(c):
     return int(info_of(c, "memory")["used_memory"])
 
 
+def counted(c):
+    info = info_of(c, "memory")
+    return int(info["used_memory"]) - int(info["mem_not_counted_for_evict"])
+
+
 def fill(c, count, prefix="k", *options):
     return c.pipeline(("SET", "%s:%d" % (prefix, i), VALUE, *options) for i in range(count))
 
@@ -60,7 +65,7 @@ def test_no_more_keys_go_than_need_be(server, c):
         reader.pipeline([("GET", name) for name in names])
     c("CONFIG", "RESETSTAT")
     assert c("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory-eviction-tenacity", "100") == "OK"
-    assert c("CONFIG", "SET", "maxmemory", used(c) - 40000) == "OK"
+    assert c("CONFIG", "SET", "maxmemory", counted(c) - 40000) == "OK"
     assert 10 <= int(info_of(c)["evicted_keys"]) <= 100
     assert 200 <= c("DBSIZE") <= 290
 
@@ -124,7 +129,7 @@ def test_lowering_the_limit_evicts_at_once(c):
     fill(c, 1000)
     limit(c, 1_000_000, "allkeys-random")
     assert c("CONFIG", "SET", "maxmemory", str(used(c) - 2_000_000)) == "OK"
-    wait_for(lambda: used(c) <= int(info_of(c)["maxmemory"]) and c("SET", "one", "more") == "OK")
+    wait_for(lambda: counted(c) <= int(info_of(c)["maxmemory"]) and c("SET", "one", "more") == "OK")
     assert int(info_of(c)["evicted_keys"]) >= 300
 
 

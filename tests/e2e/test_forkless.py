@@ -231,7 +231,7 @@ def test_a_cancelled_save_releases_writers_and_keeps_the_old_file(start, command
         info = finish_snapshot(c)
         assert (info["rdb_last_bgsave_status"], info["current_cow_size"]) == ("ok", "0")
         assert temporary_files(server) == [] and pathlib.Path(server.file("dump.rdb")).read_bytes() == old
-        assert stat(c, "mem_not_counted_for_evict") == 0
+        assert stat(c, "mem_pool_long_reads") == 0
 
 
 def test_shutdown_saves_the_newest_data(start):
@@ -253,7 +253,7 @@ def test_a_rewrite_spans_flushes_and_swaps(start, preamble, flush):
         wait_for(lambda: stat(c, "aof_rewrite_scheduled") == 0 and finish_snapshot(c))  # DEBUG POPULATE asks for one
         set_delay(c, HOLD_US)
         assert c("BGREWRITEAOF") == "Background append only file rewriting started"
-        wait_for(lambda: stat(c, "mem_not_counted_for_evict") > 500_000, what="the start of the snapshot")
+        wait_for(lambda: stat(c, "mem_pool_long_reads") > 500_000, what="the start of the snapshot")
         c.pipeline([["APPEND", "key:1", "once"], ["SWAPDB", 0, 1], ["SET", "key:2", "zero"], ["SELECT", 1], ["APPEND", "key:2", "one"],
                     ["MOVE", "key:3", 2], ["COPY", "key:5", "copy", "DB", 3], ["FLUSHDB" if flush else "PING"], ["APPEND", "key:4", "!"]])
         set_delay(c, 0)

@@ -236,7 +236,7 @@ def test_a_refusal_at_the_commit_stores_nothing_and_releases_the_inputs(server, 
         set_delay(c, 0)
         replies = [client.read().code, writer.read(), c("EXISTS", "out")]
         assert (c("ACL", "SETUSER", "default", "+@all"), replies) == ("OK", [code, 1, 0])
-    wait_for(lambda: stat(c, "mem_not_counted_for_evict") == 0, 30)
+    wait_for(lambda: stat(c, "mem_pool_long_reads") == 0, 30)
 
 
 @pytest.mark.parametrize("has_unread_reply", [False, True])

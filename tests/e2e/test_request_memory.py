@@ -63,7 +63,7 @@ def cancelled_read(server, c, *words):
         wait_for_blocked(c, 1)
         yield lambda: int(re.search(rb"tot-mem=(\d+)", c("CLIENT", "LIST", "ID", reader_id))[1])
         assert c("CLIENT", "KILL", "ID", reader_id) == 1
-    wait_for(lambda: stat(c, "mem_not_counted_for_evict") == 0)
+    wait_for(lambda: stat(c, "mem_pool_long_reads") == 0)
 
 
 def assert_writes_are_unaffected(c):
@@ -163,19 +163,20 @@ def test_one_large_reply_does_not_count_for_maxmemory(server, c, kind, policy):
             assert stat(c, "mem_not_counted_for_evict") > 2 * MB
             if reads:
                 reader.raw(len(LARGE_REPLIES[kind]))
-                wait_for(lambda: stat(c, "mem_not_counted_for_evict") == 0, 30)
+                wait_for(lambda: stat(c, "mem_not_counted_for_evict") < MB, 30)
         wait_for(lambda: stat(c, "connected_clients") == 1, 30)
         assert_writes_are_unaffected(c)
 
 
 @pytest.mark.parametrize("clients", [[LARGE_REPLIES["at once"]] * 2, [[["GET", "short"]] * 2000]], ids=["second reply", "pipeline"])
-def test_further_output_counts_for_maxmemory(server, c, clients):
+def test_further_output_does_not_count_for_maxmemory(server, c, clients):
     c("SET", "short", "x" * 10_000)
     limit_memory(c, MB, "noeviction")
     with contextlib.ExitStack() as stack:
         for requests in clients:
             send_without_reading(c, stack.enter_context(server.client()), requests)
-        wait_for(lambda: c("SET", "other", "value").startswith("OOM"), 30)
+        assert stat(c, "mem_pool_client_buffers") > 2 * MB
+        assert_writes_are_unaffected(c)
 
 
 def test_a_value_that_a_reply_refers_to_counts_for_maxmemory(server, c):

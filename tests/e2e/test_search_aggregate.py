@@ -248,7 +248,7 @@ def test_cursors_have_their_own_memory_limit(start, policy):
         for cursor in cursors:
             assert c("FT.CURSOR", "READ", "i", cursor)[1] == cursor
             assert c("FT.CURSOR", "DEL", "i", cursor) == "OK"
-        assert stat(c, "mem_not_counted_for_evict") == 0
+        assert stat(c, "mem_pool_long_reads") == 0
         assert not isinstance(c(*words), Error)
 
 
