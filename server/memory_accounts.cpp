@@ -6,7 +6,6 @@
 
 #include "conf/memory_sizes.h"
 #include "datatypes/encodings/used_memory.h"
-#include "datatypes/keyspace/key_index.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/search/index/catalog.h"
 #include "protocol/base/log.h"
@@ -34,7 +33,7 @@ MemoryAccounts::MemoryAccounts(Server& server) : guard(*this, server.settings.me
 // ---- Data
 
 std::uint64_t MemoryAccounts::bytes_besides_keys() const {
-    return server_.facts.memory_at_start + server_.keyspace.ages.reuse.memory_bytes() + key_index_bytes_ +
+    return server_.facts.memory_at_start + server_.keyspace.ages.reuse.memory_bytes() + table_bytes_ +
            server_.scripting->libraries.code_bytes() + server_.services.data_bytes();
 }
 
@@ -51,9 +50,33 @@ std::uint64_t MemoryAccounts::data_bytes() const {
     return freeing == 0 ? live : live + std::min(freeing, excess_over(used_memory(), live));
 }
 
+void MemoryAccounts::measure_empty_server() {
+    server_.facts.memory_at_start = used_memory();
+    empty_script_bytes_ = server_.scripting->vm_bytes();
+}
+
+// With many databases, only cron() measures them.
+bool MemoryAccounts::have_tables_changed() const {
+    constexpr int kFewDatabases = 64;
+    const Keyspace& keyspace = server_.keyspace;
+    return keyspace.accounts() != nullptr && keyspace.accounts()->bytes() != measured_key_bytes_ &&
+           keyspace.count() <= kFewDatabases;
+}
+
+void MemoryAccounts::measure_tables() {
+    const Keyspace& keyspace = server_.keyspace;
+    table_bytes_ = 0;
+    for (int i = 0; i < keyspace.count(); ++i) {
+        const Database& db = keyspace.db(i);
+        if (db.size() != 0) table_bytes_ += excess_over(db.overhead_bytes(), charged_table_bytes(db));
+    }
+    if (keyspace.accounts() != nullptr) measured_key_bytes_ = keyspace.accounts()->bytes();
+}
+
 void MemoryAccounts::configure_keyspace() {
     Keyspace& keyspace = server_.keyspace;
     const bool was_counting = keyspace.accounts() != nullptr;
+    measure_tables();
     const std::uint64_t estimate = was_counting ? 0 : estimated_key_bytes();
     keyspace.configure_namespaces(server_.settings);
     if (was_counting || keyspace.accounts() == nullptr) return;
@@ -80,7 +103,7 @@ PoolUse MemoryAccounts::named_pool_use() const {
     use.aof = std::min(server.append_log.memory_bytes(), buffers);
     use.replication = buffers - use.aof;
     use.long_reads = server.keyspace.views.extra_bytes();
-    use.scripts = scripting.vm_bytes() + scripting.scripts.source_bytes();
+    use.scripts = excess_over(scripting.vm_bytes(), empty_script_bytes_) + scripting.scripts.source_bytes();
     use.tracking = server.tracking.memory_bytes();
     use.features = server.services.pool_bytes() + (server.cluster ? server.cluster->transfers().buffer_bytes() : 0);
     return use;
@@ -154,20 +177,18 @@ void MemoryAccounts::derive_sizes() { derive_memory_sizes(server_.config.edit(se
 bool MemoryAccounts::work() {
     if (counts_keys_in_background()) [[unlikely]]
         server_.keyspace.accounts()->scan(server_.clock, kCountingSliceUs);
+    if (have_tables_changed()) measure_tables();
     if (server_.keyspace.beside_child()) guard.watch();
     return guard.work();
 }
 
 std::int64_t MemoryAccounts::next_work_us(std::int64_t now_us) const {
-    return counts_keys_in_background() ? now_us : guard.next_work_us();
+    return counts_keys_in_background() || have_tables_changed() ? now_us : guard.next_work_us();
 }
 
 void MemoryAccounts::cron() {
     follow_machine();
-    key_index_bytes_ = 0;
-    for (int db = 0; db < server_.keyspace.count(); ++db) {
-        if (const auto& index = server_.keyspace.db(db).key_index()) key_index_bytes_ += index->memory_bytes();
-    }
+    measure_tables();
     // In a cgroup of its own, the socket buffers are the server's. Reading them is costly, so only near the limit.
     const Memory& memory = server_.settings.memory;
     const bool is_near = memory.wanted_limit.is_auto && guard.footprint_bytes() > memory.limit_bytes / 2;

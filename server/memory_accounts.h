@@ -29,6 +29,8 @@ class MemoryAccounts final : public MemoryGuard::Host {
     // Whether one more idle connection is within the connections' half of the pool.
     [[nodiscard]] bool has_room_for_connection() const;
 
+    // When the server has been built.
+    void measure_empty_server();
     // Counts the keys if `maxmemory` or a namespace needs that.
     void configure_keyspace();
     bool work();
@@ -50,6 +52,8 @@ class MemoryAccounts final : public MemoryGuard::Host {
     [[nodiscard]] std::uint64_t bytes_besides_keys() const;
     [[nodiscard]] std::uint64_t estimated_key_bytes() const;
     [[nodiscard]] bool counts_keys_in_background() const;
+    [[nodiscard]] bool have_tables_changed() const;
+    void measure_tables();
     void measure_child();
     void follow_machine();
     void derive_sizes();
@@ -69,7 +73,9 @@ class MemoryAccounts final : public MemoryGuard::Host {
     FootprintSample sample_;
     Child child_;
     std::uint64_t socket_bytes_ = 0;
-    std::uint64_t key_index_bytes_ = 0;  // as of the last cron()
+    std::uint64_t table_bytes_ = 0;         // beyond the averages that keys are charged
+    std::uint64_t measured_key_bytes_ = 0;  // Namespaces::bytes() when that was measured
+    std::uint64_t empty_script_bytes_ = 0;  // which are part of the memory of an empty server
     std::int64_t next_machine_look_us_ = 0;
     bool was_full_ = false;
 };

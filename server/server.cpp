@@ -13,7 +13,6 @@
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
 #include "conf/settings/replication.h"
-#include "datatypes/encodings/used_memory.h"
 #include "persistence/rdb/dump.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
@@ -85,7 +84,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
       evictor(keyspace, removals, settings.memory, clock, random,
               [this] { return memory.data_bytes() + compaction.lasting_holes(); }),
       memory_limit(evictor, clock, [this] { return compaction.catching_up(); }),
-      compaction(keyspace, settings.memory, clock, background),
+      compaction(keyspace, settings.memory, clock, background, [this] { return memory.data_bytes(); }),
       key_sizes(keyspace, clock),
       after_command(effects, stats, settings, role),
       call_recorder(*this),
@@ -199,7 +198,7 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
     if (cluster) set_up_fanout(*this);
     apply_settings();
     schedule_tasks(*this);
-    facts.memory_at_start = used_memory();
+    memory.measure_empty_server();
     clients.oversized().set_baseline(facts.memory_at_start);
 }
 

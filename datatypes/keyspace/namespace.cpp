@@ -32,6 +32,10 @@ std::uint64_t charge_of(const Entry& entry) {
     return memory_of(entry) + kBytesPerIndexedKey + (entry.has_deadline() ? kBytesPerTtl : 0);
 }
 
+std::uint64_t charged_table_bytes(const Database& db) {
+    return db.size() * kBytesPerIndexedKey + db.deadline_count() * kBytesPerTtl;
+}
+
 void Namespace::configure(const NamespaceSettings& settings, const Memory& server, EvictableKeys candidates) {
     unsigned outdated = 0;
     if (candidates != candidate_rule_) outdated |= kCandidates;

@@ -23,6 +23,7 @@
 
 namespace keel {
 
+class Database;
 class LazyFree;
 
 struct NamespaceCounters {
@@ -41,6 +42,8 @@ struct ChargeTotals {
 
 // The bytes that a key counts against its namespace's limit, without the namespace's indexes. O(1)
 [[nodiscard]] std::uint64_t charge_of(const Entry& entry);
+// The part of all those charges that stands for the tables of the database.
+[[nodiscard]] std::uint64_t charged_table_bytes(const Database& db);
 
 class Namespace {
   public:

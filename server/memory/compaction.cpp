@@ -37,7 +37,7 @@ std::uint64_t Compaction::holes() const { return heap_holes() + malloc_holes_; }
 
 bool Compaction::tight() const {
     const std::uint64_t limit = settings_.max_bytes;
-    return limit != 0 && used_memory() + holes() > limit + limit / 24;
+    return limit != 0 && data_bytes_() + holes() > limit + limit / 24;
 }
 
 std::uint64_t Compaction::lasting_holes() const {
@@ -112,7 +112,7 @@ void Compaction::work(bool evicting) {
     give_back_pages();
     // While much is to be evicted, what would be moved now goes next.
     const std::uint64_t limit = settings_.max_bytes;
-    if (evicting && !is_hurried() && used_memory() > limit + limit / 16) return;
+    if (evicting && !is_hurried() && data_bytes_() > limit + limit / 16) return;
     if (!running()) {
         if (!is_urgent()) return;
         const std::uint64_t now = holes();

@@ -10,7 +10,7 @@
 //
 // Holes are cells of the small heap, lines of tables and pages of malloc that are free among others that are not.
 //
-// With a `maxmemory` memory is `tight` when used memory and holes together are above it by a 24th. Then fewer holes are
+// With a `maxmemory` memory is `tight` when data and holes together are above it by a 24th. Then fewer holes are
 // borne. Where large values push many small ones out, commands that take memory pay for the holes they cause: they wait
 // until compaction has had the time that closing them takes (owe).
 //
@@ -22,6 +22,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <utility>
 
 #include "conf/settings/memory.h"
 #include "datatypes/keyspace/compactor.h"
@@ -31,12 +33,15 @@ namespace keel {
 
 class Compaction {
   public:
-    Compaction(Keyspace& keyspace, const Memory& settings, const Clock& clock, Background& background)
+    // `data_bytes` is what counts for maxmemory, without holes.
+    Compaction(Keyspace& keyspace, const Memory& settings, const Clock& clock, Background& background,
+               std::function<std::uint64_t()> data_bytes)
         : keyspace_(keyspace),
           compactor_(keyspace, clock),
           settings_(settings),
           clock_(clock),
-          background_(background) {}
+          background_(background),
+          data_bytes_(std::move(data_bytes)) {}
 
     // To be called now and then.
     void look();
@@ -78,6 +83,7 @@ class Compaction {
     const Memory& settings_;
     const Clock& clock_;
     Background& background_;
+    const std::function<std::uint64_t()> data_bytes_;
     std::int64_t next_us_ = 0;        // not before
     std::int64_t owed_us_ = 0;        // time for compaction that commands wait for
     std::uint64_t first_holes_ = 0;   // when the pass began

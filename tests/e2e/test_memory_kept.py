@@ -104,7 +104,8 @@ def test_a_lowered_limit_is_reached_without_any_client(start, policy, time_limit
     time_limit(time.monotonic() - began, 2, "eviction down to the new limit")  # as the documentation guarantees
     with server.client() as c:
         info = info_of(c)
-        assert int(info["used_memory"]) <= int(info["maxmemory"]) + 50_000  # the new client's
+        assert int(info["mem_counted_for_evict"]) <= int(info["maxmemory"])
+        assert int(info["mem_not_counted_for_evict"]) < 150_000  # the new client, and idle buffers
         assert int(info["evicted_keys"]) > 120_000 and c("DBSIZE") > 10_000
 
 

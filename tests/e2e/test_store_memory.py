@@ -51,7 +51,7 @@ def test_noeviction_drops_only_clean_rows(start, other_keys):
         assert c("SET", "s:pending", "a") == "OK"
         limit = limit_memory(store.server, 1_500_000)
         assert all(c("GET", f"s:{i}") == value for i in range(100))
-        assert used_memory(store.server) < limit + 500_000 and 5 < len(c("KEYS", "s:*")) < 40
+        assert int(store.server.info("memory")["mem_counted_for_evict"]) < limit + 500_000 and 5 < len(c("KEYS", "s:*")) < 40
         assert [c("SET", key, value) for key in ("s:a", "s:b", "s:c", "plain")] == ["OK"] * 4
         assert len(c("KEYS", "other:*")) == other_keys and store.sync() == 0 and store.rows["s:pending"] == b"a"
 
