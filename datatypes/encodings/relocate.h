@@ -73,7 +73,7 @@ std::uint64_t compact_some(std::uint64_t cursor, std::size_t size, Visit visit) 
     return end < size ? end : 0;
 }
 
-// The nodes of a library's B-tree cannot be moved. Instead, this erases a run of elements of a set and inserts them
+// The nodes of a library's B-tree cannot be moved. Instead, this erases a run of its elements and inserts them
 // again, which replaces their leaves. Returns the element after the run.
 template <typename Set>
 typename Set::const_iterator reinsert_run(Set& set, typename Set::const_iterator from) {

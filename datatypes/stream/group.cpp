@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/stream/group.h"
 
+#include "datatypes/encodings/relocate.h"
 #include "protocol/base/string_memory.h"
 
 namespace keel::stream {
@@ -162,6 +163,50 @@ Group::Pending::const_iterator Group::acknowledge(Pending::const_iterator at) {
     detach(at->first, at->second);
     forget_time(at->first, at->second);
     return pending_.erase(at);
+}
+
+bool Group::compact_pending(StreamId& from) {
+    const auto next = reinsert_run(pending_, pending_.lower_bound(from));
+    if (next == pending_.end()) return false;
+    from = next->first;
+    return true;
+}
+
+namespace {
+
+bool compact_consumer(Consumer* consumer, StreamId& from) {
+    if (consumer == nullptr) return false;
+    const auto next = reinsert_run(consumer->pending, consumer->pending.lower_bound(from));
+    if (next == consumer->pending.end()) return false;
+    from = *next;
+    return true;
+}
+
+// Sets `name` to the first name that is not below it. Returns false if there is none.
+bool seek_name(const auto& by_name, std::string& name) {
+    const auto found = by_name.lower_bound(name);
+    if (found != by_name.end()) name = found->first;
+    return found != by_name.end();
+}
+
+}  // namespace
+
+// Appending a NUL to a name gives the lowest name after it.
+Steps compact_groups(Groups& groups) {
+    std::string name;
+    const auto group = [&groups, &name] {
+        const auto found = groups.find(name);
+        return found == groups.end() ? nullptr : found->second.get();
+    };
+    for (; seek_name(groups, name); name += '\0') {
+        for (StreamId from{}; group() != nullptr && group()->compact_pending(from);) co_await kEndOfStep;
+        for (std::string consumer; group() != nullptr && seek_name(group()->consumers(), consumer); consumer += '\0') {
+            for (StreamId from{}; group() != nullptr && compact_consumer(group()->find(consumer), from);)
+                co_await kEndOfStep;
+            co_await kEndOfStep;
+        }
+        co_await kEndOfStep;
+    }
 }
 
 }  // namespace keel::stream

@@ -20,6 +20,7 @@
 #include <string>
 
 #include "datatypes/core/newest_part.h"
+#include "datatypes/core/steps.h"
 #include "datatypes/stream/counted.h"
 #include "datatypes/stream/stream_id.h"
 #include "protocol/base/clock.h"
@@ -99,6 +100,9 @@ class Group {
     // Leaves an id out of it whose entry is gone: it stays pending, but need not be met again.
     ByTime::const_iterator skip_time(ByTime::const_iterator at) { return by_time_->erase(at); }
 
+    // Compaction: moves the pending entries from `from` on, as far as one part goes, and advances `from`. False at the end.
+    bool compact_pending(StreamId& from);
+
   private:
     struct Released {
         explicit Released(MemoryCounter memory) : order(memory), rank(memory) {}
@@ -123,5 +127,8 @@ class Group {
 };
 
 using Groups = CountedMap<std::string, std::unique_ptr<Group>, std::less<>>;
+
+// Moves the pending entries of all groups and consumers into fuller memory. The groups may change between the steps.
+Steps compact_groups(Groups& groups);
 
 }  // namespace keel::stream

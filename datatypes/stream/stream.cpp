@@ -361,18 +361,27 @@ bool Stream::Walk::find(StreamId id) {
     return next();
 }
 
-// B-trees can only be moved by copying them, so those of a large stream stay where they are.
-void Stream::rebuild_small_trees() {
+// A copy is the only way to move all nodes of a B-tree.
+void Stream::begin_compaction() {
     constexpr std::size_t kMaxCopiedBytes = std::size_t{64} * 1024;
     if (block_tree_bytes(blocks_.size()) <= kMaxCopiedBytes) blocks_ = Blocks{blocks_};
-    if (groups_ != nullptr && groups_->bytes <= kMaxCopiedBytes) groups_ = copy_groups();
+    if (groups_ != nullptr && groups_->bytes <= kMaxCopiedBytes)
+        groups_ = copy_groups();
+    else if (groups_ != nullptr)
+        groups_->compaction = compact_groups(groups_->by_name);
     if (producers != nullptr && producers->memory() <= kMaxCopiedBytes)
         producers = std::make_unique<Producers>(*producers);
 }
 
 std::uint64_t Stream::compact(std::uint64_t cursor) {
+    constexpr std::uint64_t kGroups = UINT64_MAX;
+    if (cursor == 0) begin_compaction();
+    if (const std::uint64_t next = cursor == kGroups ? 0 : compact_blocks(cursor)) return next;
+    return groups_ != nullptr && groups_->compaction.step() ? kGroups : 0;
+}
+
+std::uint64_t Stream::compact_blocks(std::uint64_t cursor) {
     constexpr int kBlocksPerPart = 16;
-    if (cursor == 0) rebuild_small_trees();
     if (blocks_.empty()) return 0;
     // The bits that the times leave free hold the sequence number. Blocks that still cannot be told apart are skipped.
     const int shift = std::countl_zero(blocks_.rbegin()->first.ms | 1);

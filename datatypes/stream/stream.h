@@ -109,7 +109,7 @@ class Stream {
 
     // O(1). Includes groups and producers.
     [[nodiscard]] std::size_t memory() const;
-    // See TypeOps::compact; the cursor is a block's id, shortened to 64 bits.
+    // See TypeOps::compact; the cursor is a block's id, shortened to 64 bits, and then UINT64_MAX for the groups.
     std::uint64_t compact(std::uint64_t cursor);
 
     // A walk over the live entries with ids of [from, to], up or down.
@@ -148,6 +148,7 @@ class Stream {
     struct CountedGroups {
         std::size_t bytes = 0;
         Groups by_name{MemoryCounter{&bytes}};
+        Steps compaction{};  // of large groups, during a pass
     };
 
     [[nodiscard]] bool is_full(const BlockView& block, std::size_t more, const BlockLimits& limits) const;
@@ -157,7 +158,8 @@ class Stream {
     bool trim_first_block(const BlockView& block, const Trim& trim);
     void find_first();
     [[nodiscard]] std::unique_ptr<CountedGroups> copy_groups() const;
-    void rebuild_small_trees();
+    void begin_compaction();
+    std::uint64_t compact_blocks(std::uint64_t cursor);
 
     Blocks blocks_;
     std::size_t block_bytes_ = 0;

@@ -26,6 +26,10 @@ def resident(server):
         return int(re.search(r"RssAnon:\s+(\d+) kB", f.read()).group(1)) * 1024
 
 
+def resident_goal(server, empty):
+    return empty + 0.4 * (resident(server) - empty) + 1.5 * MEGABYTE  # the allocators keep some spare pages at any size
+
+
 def stat(c, name):
     return int(info_of(c)[name])
 
@@ -60,7 +64,7 @@ def test_memory_of_deleted_keys_is_returned(start, name):
     c = server.client(timeout=60)
     empty = resident(server)
     keys = fill(c, case)
-    goal = empty + 0.4 * (resident(server) - empty) + 1.5 * MEGABYTE  # the allocators keep some spare pages at any size
+    goal = resident_goal(server, empty)
     kept = [key_of(number) for number in range(0, keys, KEPT_EVERY)]
     dumps = [("DUMP", key) for key in random.Random(1).sample(kept, min(len(kept), 300))]
     before = c.pipeline(dumps)
@@ -93,7 +97,7 @@ def large_values(name, i):
         yield "XGROUP", "CREATE", name + "stream", "group", 0, "MKSTREAM"
     if i % 10 == 0:
         yield "JSON.ARRAPPEND", name + "json", "$.list", json.dumps({"long": "x" * 5000, "numbers": list(range(300))})
-        yield "XREADGROUP", "GROUP", "group", "consumer%d" % (i % 3), "COUNT", 2, "STREAMS", name + "stream", ">"
+        yield "XREADGROUP", "GROUP", "group", "consumer%d" % (i % 3), "COUNT", 10, "STREAMS", name + "stream", ">"
     yield "JSON.SET", name + "json", "$.map.member%d" % i, i
     yield "BF.ADD", name + "bloom", text
     yield "TOPK.ADD", name + "topk", text
@@ -125,6 +129,44 @@ def test_large_values_stay_the_same_during_reads_and_snapshots(start):
     run_pass(c)
     assert c.pipeline(reads) == before
     assert c("DEBUG", "RELOAD", "NOSAVE") == "OK" and c("DEBUG", "DIGEST") == digest
+
+
+@pytest.mark.skipif(keel.SANITIZED, reason="a sanitizer keeps freed memory")
+def test_long_pending_lists_that_grew_in_turns_are_compacted(start):
+    server = start()
+    c = server.client(timeout=60)
+    empty = resident(server)
+    streams = [key_of(number) for number in range(100)]
+    for key in streams:
+        c("EVAL", "for i = 1, 3000 do redis.call('XADD', KEYS[1], i, 'f', 'v') end", 1, key)
+        c("XGROUP", "CREATE", key, "group", 0)
+    for _ in range(3000 // 20):
+        c("EVAL", "for _, key in ipairs(KEYS) do redis.call('XREADGROUP', 'GROUP', 'group', 'consumer', 'COUNT', 20, 'STREAMS', key, '>') end",
+          len(streams), *streams)
+    goal = resident_goal(server, empty)
+    before = c("DUMP", streams[0])
+    run_all(c, deletions(len(streams)))
+    wait_for(lambda: resident(server) < goal, 60, what="less resident memory")
+    assert c("DUMP", streams[0]) == before
+    assert c("XGROUP", "DELCONSUMER", streams[0], "group", "consumer") == 3000
+
+
+@pytest.mark.skipif(keel.SANITIZED, reason="a sanitizer replaces the allocator")
+def test_the_padding_of_large_values_counts_for_maxmemory_beside_a_namespace(start):
+    """jemalloc adds a page to each large allocation, which no pass can free."""
+    def kept_keys(*setup):
+        c = start({"maxmemory": "64mb", "maxmemory-policy": "allkeys-lru"}).client(timeout=60)
+        run_all(c, setup)
+        for _ in range(2):
+            run_all(c, (("SET", key_of(number), b"v" * 16_000) for number in range(5000)))
+            run_pass(c)
+        assert c("SET", "last", "value") == "OK"
+        return c
+
+    without = kept_keys()("DBSIZE")
+    assert without < 3800
+    c = kept_keys(("NAMESPACE", "ADD", "orders", "order:", "policy", "noeviction"))
+    wait_for(lambda: c("DBSIZE") < without * 1.03, what="as many keys as without a namespace")
 
 
 def write_document(number, version):

@@ -1,14 +1,19 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/shape_index.h"
 
+#include "protocol/base/size_class.h"
+
 namespace keel::search {
 
 namespace {
 
 std::size_t stored_shape_bytes(const Shape& shape) {
-    constexpr std::size_t kOverheadBytes = 48;  // the reference counts, and the element of the B-tree
-    return kOverheadBytes + sizeof(Shape) + shape.rings.capacity() * sizeof(std::vector<Vertex>) +
-           shape.vertex_count() * sizeof(Vertex);
+    constexpr std::size_t kReferenceCountBytes = 16;
+    constexpr std::size_t kTreeElementBytes = 32;
+    std::size_t bytes =
+        kTreeElementBytes + allocation_size(kReferenceCountBytes + sizeof(Shape)) + vector_allocation_size(shape.rings);
+    for (const std::vector<Vertex>& ring : shape.rings) bytes += vector_allocation_size(ring);
+    return bytes;
 }
 
 }  // namespace
