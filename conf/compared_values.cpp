@@ -32,6 +32,7 @@ std::vector<std::string> guarantees_of(const NamespaceSettings& space) {
     if (space.is_durable() || space.policy == EvictionPolicy::noeviction) names.emplace_back("noeviction");
     if (space.level >= ConsistencyLevel::quorum) names.emplace_back("quorum");
     if (space.level == ConsistencyLevel::strong) names.emplace_back("strong");
+    if (space.survives_flush) names.emplace_back("flush:no");
     if (space.is_ordered) names.emplace_back("ordered");
     if (space.has_feed()) names.push_back("feed:" + profile::escape(space.feed_key));
     if (space.feed_value_bytes != 0) names.push_back(fmt::format("feed-values:{}", space.feed_value_bytes));

@@ -53,14 +53,18 @@ Status set_namespace_option(NamespaceSettings& space, Bytes option, Bytes value)
     if (equal_nocase(option, "ordered")) {
         space.is_ordered = equal_nocase(value, "yes");
         if (!space.is_ordered && !equal_nocase(value, "no")) return Error{"ordered must be yes or no"};
+    } else if (equal_nocase(option, "flush")) {
+        space.survives_flush = equal_nocase(value, "no");
+        if (!space.survives_flush && !equal_nocase(value, "yes")) return Error{"flush must be yes or no"};
     } else if (equal_nocase(option, "feed")) {
         space.feed_key = value;
     } else if (equal_nocase(option, "feed-group")) {
         if (!value.empty() && std::ranges::count(space.feed_groups, value) == 0) space.feed_groups.emplace_back(value);
     } else {
-        return Error{fmt::format(
-            "unknown option {}: expected db, maxmemory, policy, consistency, ordered, feed, feed-group or feed-values",
-            quoted(option))};
+        return Error{
+            fmt::format("unknown option {}: expected db, maxmemory, policy, consistency, flush, ordered, feed, "
+                        "feed-group or feed-values",
+                        quoted(option))};
     }
     return {};
 }
@@ -117,6 +121,7 @@ std::string namespace_line(const NamespaceSettings& space) {
     if (space.max_bytes != 0) add("maxmemory", memory_text(space.max_bytes));
     if (space.policy) add("policy", eviction_policy_name(*space.policy));
     if (space.level != ConsistencyLevel::eventual) add("consistency", level_name(space.level));
+    if (space.survives_flush) add("flush", "no");
     if (space.is_ordered) add("ordered", "yes");
     if (space.has_feed()) add("feed", space.feed_key);
     for (const std::string& group : space.feed_groups) add("feed-group", group);

@@ -94,7 +94,8 @@ void add_namespace_rows(Rows& rows) {
             kPublic, compared::namespaces, Hook::namespaces, {ParameterFlag::not_loading, ParameterFlag::multi_word}},
         "Rules for the keys with a prefix. One line per namespace. Options and defaults: db 0; maxmemory 0, its own "
         "limit; policy, as maxmemory-policy, but noeviction with consistency or a feed; consistency eventual, the "
-        "lowest level of its writes; ordered no, an index for KEYRANGE, SCAN and KEYS; feed, the key of a stream that "
+        "lowest level of its writes; flush yes, or no if FLUSHDB and FLUSHALL shall leave it unless they have FORCE; "
+        "ordered no, an index for KEYRANGE, SCAN and KEYS; feed, the key of a stream that "
         "gets its changes; feed-group, a consumer group of that stream, repeatable; feed-values 0, the largest value "
         "that an event carries. The command NAMESPACE adds, changes and removes one.");
 }

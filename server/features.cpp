@@ -11,6 +11,7 @@
 #include "server/namespaces/namespace_limits.h"
 #include "server/net/tls_channel.h"
 #include "server/replication/stranded_clients.h"
+#include "server/request/partial_flushes.h"
 #include "server/search/search_service.h"
 #include "server/server.h"
 #include "server/sites/site_service.h"
@@ -24,6 +25,9 @@ std::vector<std::unique_ptr<Service>> make_features(Server& server) {
     std::vector<std::unique_ptr<Service>> features;
     if (server.facts.sentinel) return features;
     features.push_back(std::make_unique<StrandedClients>(server.services, server.replication_deps));
+    auto flushes = std::make_unique<PartialFlushes>(server);
+    server.dispatcher.context().flusher = server.partial_flushes = flushes.get();
+    features.push_back(std::move(flushes));
     return features;
 }
 

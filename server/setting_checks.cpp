@@ -102,6 +102,13 @@ void add_consistency_warnings(const Server& server, std::vector<std::string>& wa
         if (const Status provided = check_namespace_level(server.settings, space); !provided)
             warnings.push_back(
                 fmt::format("{}. As a primary, this server may refuse its requests", provided.error().text()));
+        // With a feed, it refuses a flush.
+        if (space.level != ConsistencyLevel::eventual && !space.survives_flush && !space.has_feed()) {
+            warnings.push_back(
+                fmt::format("Namespace '{}' has consistency {}, but FLUSHDB and FLUSHALL delete its keys, and clients "
+                            "send those to clear a cache. Add the option `flush no`",
+                            space.name, level_name(space.level)));
+        }
     }
 }
 

@@ -8,6 +8,7 @@
 #include "conf/machine.h"
 #include "conf/parameter.h"
 #include "conf/settings/acl.h"
+#include "datatypes/command/flusher.h"
 #include "protocol/base/log.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
@@ -186,12 +187,17 @@ std::uint64_t& counter(Stats& stats, Denied what) {
     }
 }
 
+Bytes force_hint(const Command& command, std::span<const Bytes> arguments) {
+    return command.is(Flag::flushes) && is_forced_flush(arguments) ? " with FORCE, which needs @admin" : "";
+}
+
 Error told(const Session& session, const Call& call, const Refusal& refusal) {
     const Denied what = refusal.what;
     if (what == Denied::key) return errors::kNoPermKey;
     if (what == Denied::channel) return errors::kNoPermChannel;
     if (what == Denied::database) return errors::kNoPermDatabase;
-    return errors::no_permission(session.user_name(), missing_permission(*call.command, refusal));
+    const Error error = errors::no_permission(session.user_name(), missing_permission(*call.command, refusal));
+    return Error{fmt::format("{}{}", error.text(), force_hint(*call.command, call.words))};
 }
 
 // A replica ignores most errors in its handshake, so its own log may not show the cause.
@@ -275,8 +281,8 @@ Error refused_login(const Access& access, const Session& session, Bytes command,
 
 std::string reason_text(const User& user, const Request& request, const Refusal& refusal) {
     if (refusal.what == Denied::command) {
-        return fmt::format("User {} has no permissions to run the '{}' command", user.name(),
-                           missing_permission(request.command, refusal));
+        return fmt::format("User {} has no permissions to run the '{}' command{}", user.name(),
+                           missing_permission(request.command, refusal), force_hint(request.command, request.words));
     }
     if (refusal.what == Denied::database) {
         return fmt::format("User {} has no permissions to access database {}", user.name(),

@@ -5,11 +5,25 @@
 #include <cstring>
 #include <limits>
 
+#include "datatypes/command/flusher.h"
 #include "protocol/base/glob.h"
 #include "protocol/base/number.h"
 #include "server/acl/unsupported_commands.h"
 
 namespace keel::acl {
+
+namespace {
+
+// FORCE is permitted as a command in @admin and @dangerous would be that no rule names. `by_default`: after +@all.
+bool permits_forced_flush(std::span<const std::string> rules, bool by_default) {
+    bool is_permitted = by_default;
+    for (const Bytes rule : rules) {
+        if (rule.substr(1) == "@admin" || rule.substr(1) == "@dangerous") is_permitted = rule.front() == '+';
+    }
+    return is_permitted;
+}
+
+}  // namespace
 
 // Most patterns are a beginning and a star, and most beginnings are short: then they are compared as one number.
 Selector::KeyPattern::KeyPattern(Bytes text, std::uint8_t allowed)
@@ -239,6 +253,8 @@ Refusal Selector::check(Request& request) const {
 
 bool Selector::may_run(const Request& request) const {
     const Command& command = request.command;
+    if (command.is(Flag::flushes) && is_forced_flush(request.words) && !permits_forced_flush(rules_, later_))
+        return false;
     if (bits_.test(command.id())) [[likely]]
         return true;
     if (command.is(Flag::no_auth)) return true;  // whoever may say it without a user may say it with any
@@ -255,6 +271,11 @@ void Selector::add_free(Bits& out) const {
                 : all_channels_ ? commands_->every()
                                 : commands_->without_channels();
     free &= bits_;
+    if (!all_commands_ && !permits_forced_flush(rules_, later_)) {
+        for (const Bytes name : {"flushdb", "flushall"}) {
+            if (const Command* const command = commands_->find(name)) free.set(command->id(), false);
+        }
+    }
     out.set(free, true);
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "conf/settings/process.h"
+#include "datatypes/command/flusher.h"
 #include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/search/indexed_keys.h"
 #include "datatypes/stream/lookup.h"
@@ -70,7 +71,7 @@ Status FeedGuard::check(Footprint& footprint) {
 Status FeedGuard::check_administration(const Footprint::Step& step) const {
     const Command& command = *step.call->command;
     const std::span<const Bytes> words = step.call->words;
-    bool flushes = command.is(Flag::flushes);
+    bool flushes = command.is(Flag::flushes) && !is_forced_flush(words);
     bool migrates = false;
     if (deps_.settings.cluster_enabled && command.name() == "cluster|flushslot") {
         const std::int64_t slot = parse_integer(words[2]).value_or(-1);
@@ -83,6 +84,7 @@ Status FeedGuard::check_administration(const Footprint::Step& step) const {
         if (!space.has_feed()) continue;
         if (migrates) return refuse_key_migration(space);
         if (space.db != step.db && !command.is(Flag::all_dbs)) continue;
+        if (command.is(Flag::flushes) && space.survives_flush) continue;
         return Error{
             fmt::format("ERR namespace '{}' has a feed, which a flush would delete without events. Delete the keys, or "
                         "set import-mode",

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/command/flusher.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/search/indexed_keys.h"
@@ -48,6 +49,7 @@ ConsistencyLevel NamespaceLevels::of_key(int db, Bytes key) const {
 ConsistencyLevel NamespaceLevels::of_flush(const Footprint::Step& step) const {
     ConsistencyLevel level = ConsistencyLevel::eventual;
     for (const auto& space : keyspace_.namespaces()->named()) {
+        if (space->settings().survives_flush && !is_forced_flush(step.call->words)) continue;
         if (has(step.flags, Flag::all_dbs) || space->settings().db == step.db)
             level = std::max(level, space->settings().level);
     }

@@ -35,6 +35,7 @@
 #include "server/namespaces/namespace_limits.h"
 #include "server/replication/older_voters.h"
 #include "server/request/admission_request.h"
+#include "server/request/partial_flushes.h"
 #include "server/session/pause.h"
 #include "server/tier/tier.h"
 
@@ -612,6 +613,17 @@ struct Precomputing {
     template <Origin>
     static Verdict check(auto& server, Session& session, Request& request) {
         return request.verdict_of(server.precomputations.admit(session, request.call()));
+    }
+};
+
+// The keys that a flush does not keep are deleted first, in slices.
+struct PartialFlush {
+    static constexpr Origin kOrigins = Origin::client;
+    static bool applies_to(const Call& call) { return call.command->is(Flag::flushes); }
+    template <Origin>
+    static Verdict check(auto& server, Session& session, Request& request) {
+        if (server.partial_flushes == nullptr) return Verdict::pass;
+        return request.verdict_of(server.partial_flushes->admit(session, request.call()));
     }
 };
 

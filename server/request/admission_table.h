@@ -109,6 +109,7 @@ using Checks = Table<Authentication,  // first, so that an unauthenticated clien
                      ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds, SiteKeys,
                      KeyLoading,          // after the refusals, so that a refused request reads nothing
                      Precomputing,        // likewise
+                     PartialFlush,        // after the refusals, as it deletes keys
                      ConsistencyLevels>;  // last, as it prepares the request to run
 
 }  // namespace keel::admission

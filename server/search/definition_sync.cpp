@@ -7,13 +7,12 @@
 
 #include "cluster/atomic/ledger.h"
 #include "datatypes/keyspace/slot.h"
+#include "datatypes/search/flushed_definitions.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/saved_indexes.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/setting_profile.h"
-#include "protocol/base/user_data.h"
-#include "protocol/base/words.h"
 #include "server/cluster/cluster_node.h"
 #include "server/cluster/dependencies.h"
 #include "server/core/executor.h"
@@ -37,15 +36,10 @@ std::uint64_t digest_in_profile(Bytes text) {
     return digest;
 }
 
-// The other shards keep their documents, so the operator may need the definitions again. -1: all databases.
+// -1: all databases.
 void log_flushed_indexes(const search::Catalog& catalog, int db) {
     for (const std::shared_ptr<search::Index>& index : catalog.all()) {
-        if (db >= 0 && index->db().index() != db) continue;
-        std::vector<std::string> arguments = index->definition().to_arguments();
-        if (arguments[1] == "SKIPINITIALSCAN") arguments.erase(arguments.begin() + 1);
-        for (std::string& argument : arguments) argument = keel::quoted(argument);
-        log_notice("A flush drops a search index of database {} on all shards. It was: FT.CREATE {}",
-                   index->db().index(), user_data(joined(arguments, " ")));
+        if (db < 0 || index->db().index() == db) search::log_flushed_index(*index);
     }
 }
 

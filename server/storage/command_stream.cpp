@@ -30,7 +30,7 @@ std::uint64_t gone(const Effects& effects) {
 }
 
 bool changes_search_definitions(const Rewrite& what) {
-    return what.words.front() == "FT.DROPINDEX" || what.words.front() == "FT._MERGE";
+    return what.words.front().starts_with("FT.");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "datatypes/command/flusher.h"
 #include "server/core/request_tracer.h"
 #include "server/storage/command_stream.h"
 
@@ -93,7 +94,8 @@ Status CommandGuard::run_command(int db, const Call& call, bool is_admitted, abs
 Status CommandGuard::check_administration(int db, const Call& call) {
     const Bytes name = call.command->name();
     const auto is_flushed = [&](const Store& store) {
-        return call.command->is(Flag::flushes) && (call.command->is(Flag::all_dbs) || db == store.settings.db);
+        return call.command->is(Flag::flushes) && (call.command->is(Flag::all_dbs) || db == store.settings.db) &&
+               !flush_keeps_prefix(deps_.settings.namespaces, call.words, store.settings.db, store.settings.prefix);
     };
     const bool starts_migration =
         name == "cluster|setslot" && call.words.size() > 3 && equal_nocase(call.words[3], "migrating");

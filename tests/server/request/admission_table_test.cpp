@@ -91,6 +91,7 @@ struct FakeServer {
     bool shares_keys = false;
     FakeParts* sites = nullptr;
     FakeParts* feeds = nullptr;
+    FakeParts* partial_flushes = nullptr;
     FakeParts* tier = nullptr;
     FakeParts* stores = nullptr;
     FakeParts* cluster = nullptr;

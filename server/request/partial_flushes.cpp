@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include "server/request/partial_flushes.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "conf/namespace_lines.h"
+#include "conf/settings/memory.h"
+#include "conf/settings/observation.h"
+#include "conf/settings/stores.h"
+#include "datatypes/keyspace/namespace.h"
+#include "datatypes/search/flushed_definitions.h"
+#include "server/cluster/cluster_node.h"
+#include "server/namespaces/flush_sweep.h"
+#include "server/request/consistency_prefix.h"
+#include "server/server.h"
+#include "server/stores/delete_marker.h"
+
+namespace keel {
+
+namespace {
+
+// Deleting this many keys takes about as long as a slice.
+constexpr std::size_t kMaxKeysFlushedAtOnce = 1024;
+constexpr std::int64_t kSweepSliceUs = 500;
+constexpr std::int64_t kSweepRetryUs = 1000;
+// A readmitted request normally comes in the next iteration. If it is refused, it never does.
+constexpr int kMaxSweepIdleIterations = 16;
+
+bool survives_flush(const Keyspace& keyspace, int db, Bytes key) {
+    const Namespace* const space = keyspace.named_namespace(db, key);
+    return space != nullptr && space->settings().survives_flush;
+}
+
+}  // namespace
+
+PartialFlushes::PartialFlushes(Server& server) : Service(server.services), server_(server) { set_enabled(false); }
+
+PartialFlushes::~PartialFlushes() = default;
+
+// The markers of a backing store's pending writes stay with their keys.
+std::unique_ptr<FlushSweep> PartialFlushes::make_sweep(Database& db) const {
+    const auto keeps_key = [&keyspace = server_.keyspace, index = db.index()](Bytes key) {
+        return survives_flush(keyspace, index, key) ||
+               (stores::has_marker_prefix(key) &&
+                survives_flush(keyspace, index, stores::key_of_marker(key).value_or(key)));
+    };
+    return std::make_unique<FlushSweep>(server_.keyspace, db, server_.effects, keeps_key);
+}
+
+std::vector<std::string> PartialFlushes::kept_namespaces() const {
+    std::vector<std::string> lines;
+    for (const NamespaceSettings& space : server_.settings.namespaces.all) {
+        if (space.survives_flush)
+            lines.push_back(namespace_line({.prefix = space.prefix, .db = space.db, .feed_key = space.feed_key}));
+    }
+    return lines;
+}
+
+// As for any flush: an import could otherwise complete with keys that its source deletes a moment later.
+void PartialFlushes::abort_slot_migrations() const {
+    if (server_.cluster == nullptr) return;
+    cluster::SlotSet slots;
+    for (unsigned slot = 0; slot < kSlotCount; ++slot) slots.set(slot);
+    server_.cluster->transfers().migrations().on_flush(slots);
+}
+
+// ---- Admission
+
+bool PartialFlushes::has_level(const Session& session) const {
+    const ConsistencyPrefix* const prefix = session.consistency.prefix;
+    const ConsistencyLevel own = server_.consistency.default_level(session);
+    const ConsistencyLevel asked = prefix == nullptr ? own : prefix->level.value_or(own);
+    return std::max(asked, session.consistency.min_level) != ConsistencyLevel::eventual;
+}
+
+bool PartialFlushes::may_sweep(int db) const {
+    const NamespaceList& spaces = server_.settings.namespaces;
+    const auto is_durable = [db](const NamespaceSettings& space) {
+        return space.db == db && !space.survives_flush && space.is_durable();
+    };
+    const auto saves_flushed_keys = [&](const StoreSettings& store) {
+        return store.db == db && store.mode != StoreMode::read_through &&
+               !survives_flush(server_.keyspace, db, store.prefix);
+    };
+    return std::ranges::none_of(spaces.all, is_durable) &&
+           std::ranges::none_of(server_.settings.stores.all, saves_flushed_keys) && (db != 0 || !server_.shares_keys);
+}
+
+bool PartialFlushes::may_write() const { return server_.own_writes.allows(OwnWrite::ordinary); }
+
+Result<Ran> PartialFlushes::admit(Session& session, const Call& call) {
+    if (session.deny_blocking || session.is_obeyed || session.in_transaction()) return Ran::done;
+    const std::optional<FlushOptions> options = parse_flush(call.words);
+    if (!options || options->is_forced || has_level(session) || !may_write()) return Ran::done;
+    std::vector<int> large;
+    for (int db = 0; db < server_.keyspace.count(); ++db) {
+        if (db != session.db_index && !call.command->is(Flag::all_dbs)) continue;
+        if (!may_sweep(db)) return Ran::done;
+        if (has_kept_namespace(server_.settings.namespaces, db) &&
+            server_.keyspace.db(db).size() > kMaxKeysFlushedAtOnce)
+            large.push_back(db);
+    }
+    const auto is_swept = [this](int db) { return jobs_.contains(db) && !jobs_.at(db).is_running; };
+    if (std::ranges::all_of(large, is_swept)) return Ran::done;
+
+    abort_slot_migrations();
+    kept_ = kept_namespaces();
+    for (const int db : large) {
+        Job& job = jobs_[db];
+        if (job.sweep == nullptr) job.sweep = make_sweep(server_.keyspace.db(db));
+        job.is_lazy = options->is_lazy.value_or(server_.settings.memory.lazy_user_flush);
+        job.is_running = true;
+        job.idle_iterations = 0;
+    }
+    set_enabled(true);
+    waiting_.push_back(session.id);
+    server_.waiters.defer(session, WaitReason::precomputation);
+    return Ran::parked;
+}
+
+// ---- The handler
+
+bool PartialFlushes::is_empty(const Database& db) const {
+    return db.size() == 0 && !search::has_definitions_in(server_.keyspace, db);
+}
+
+Status PartialFlushes::check_partial_flush(const Database& db) {
+    if (server_.replicator.older_voter(Release::v0_2) == nullptr) return {};
+    if (search::FlushedDefinitions{server_.keyspace, db, server_.settings.namespaces}.empty()) return {};
+    return Error{"ERR Upgrade all voters first: one of them cannot drop the search indexes that this flush covers"};
+}
+
+void PartialFlushes::flush_partly(Context& cx, Database& db, bool lazily) {
+    abort_slot_migrations();
+    search::FlushedDefinitions definitions{server_.keyspace, db, server_.settings.namespaces};
+    if (server_.cluster == nullptr) {
+        definitions.drop(cx.effects);
+    } else if (const cluster::ThisNode& node = server_.cluster->rules();
+               node.is_up() && !node.is_silent() && node.nodes().self().slot_count != 0) {
+        definitions.drop_in_cluster(cx.effects);  // any other node may be a replaced primary or a copy
+    }
+    const auto found = jobs_.find(db.index());
+    if (found != jobs_.end() && !found->second.is_running)
+        found->second.sweep->finish(lazily);
+    else
+        make_sweep(db)->finish(lazily);
+}
+
+// ---- Slices
+
+void PartialFlushes::apply_settings() {
+    if (!jobs_.empty() && kept_ != kept_namespaces()) cancel();  // invariant 2
+}
+
+bool PartialFlushes::work() {
+    std::erase_if(jobs_, [](const auto& one) { return one.second.idle_iterations == kMaxSweepIdleIterations; });
+    for (auto& [db, job] : jobs_) job.idle_iterations += job.is_running ? 0 : 1;
+    if (jobs_.empty()) set_enabled(false);
+    if (std::ranges::none_of(jobs_, [](const auto& one) { return one.second.is_running; })) return false;
+    if (!may_write() || !std::ranges::all_of(jobs_, [this](const auto& one) { return may_sweep(one.first); })) {
+        cancel();  // invariant 1
+        return true;
+    }
+    if (server_.clock.steady_us() < next_slice_us_) return false;
+    if (!run_slice()) return true;
+    for (auto& [db, job] : jobs_) job.is_running = false;
+    readmit_all();
+    return true;
+}
+
+bool PartialFlushes::run_slice() {
+    const std::int64_t started_us = server_.clock.steady_us();
+    const std::int64_t delay_us = server_.settings.debug.slice_delay_us;
+    next_slice_us_ = started_us + std::max(kSweepRetryUs, delay_us);
+    if (server_.migrations.has_locks()) return false;
+    server_.dispatcher.drain_effects();
+    for (auto& [db, job] : jobs_) job.sweep->observe();
+
+    const std::int64_t end_us = delay_us != 0 ? started_us : started_us + kSweepSliceUs;
+    for (auto& [db, job] : jobs_) {
+        for (auto progress = FlushSweep::Progress::working; job.is_running && progress != FlushSweep::Progress::done;) {
+            {
+                const OwnWriteScope scope{server_.own_writes, OwnWrite::ordinary};
+                progress = job.sweep->step(job.is_lazy);
+            }
+            if (progress == FlushSweep::Progress::waiting) return false;
+            if (progress == FlushSweep::Progress::working && server_.clock.steady_us() >= end_us) {
+                next_slice_us_ = started_us + delay_us;
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+std::int64_t PartialFlushes::next_work_us(std::int64_t now_us) const {
+    if (jobs_.empty()) return kNeverUs;
+    const bool is_running = std::ranges::all_of(jobs_, [](const auto& one) { return one.second.is_running; });
+    return is_running ? std::max(now_us, next_slice_us_) : now_us;
+}
+
+void PartialFlushes::readmit_all() {
+    for (const std::uint64_t id : std::exchange(waiting_, {})) server_.waiters.readmit(id);
+}
+
+// The requests pass the admission checks again, which refuse them, delay them or start another sweep.
+void PartialFlushes::cancel() {
+    jobs_.clear();
+    readmit_all();
+}
+
+}  // namespace keel
