@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/settings/memory.h"
+#include "datatypes/command/growth.h"
 #include "server/cluster/cluster_node.h"
 #include "server/core/cold_keys.h"
 #include "server/fanout/fanout_service.h"
@@ -21,10 +22,29 @@
 
 namespace keel {
 
+namespace {
+
+// It is a Service only so that the server owns it.
+class ServerGrowthLimits final : public Service, public GrowthLimits {
+  public:
+    explicit ServerGrowthLimits(Server& server) : Service(server.services), server_(server) {
+        set_enabled(false);
+        server.dispatcher.context().growth_limits = this;
+    }
+    [[nodiscard]] bool is_enforced() const override { return server_.reclaimer.may_evict(); }
+    [[nodiscard]] std::uint64_t counted_bytes() const override { return server_.evictor.used_bytes(); }
+
+  private:
+    const Server& server_;
+};
+
+}  // namespace
+
 std::vector<std::unique_ptr<Service>> make_features(Server& server) {
     std::vector<std::unique_ptr<Service>> features;
     if (server.facts.sentinel) return features;
     features.push_back(std::make_unique<StrandedClients>(server.services, server.replication_deps));
+    features.push_back(std::make_unique<ServerGrowthLimits>(server));
     auto flushes = std::make_unique<PartialFlushes>(server);
     server.dispatcher.context().flusher = server.partial_flushes = flushes.get();
     features.push_back(std::move(flushes));

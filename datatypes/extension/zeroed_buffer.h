@@ -22,7 +22,7 @@ class ZeroedBuffer {
     static constexpr std::uint64_t kMaxBytes = std::uint64_t{64} << 30;
 
     // Fails beyond kMaxBytes. For a client, as opposed to the primary or the AOF, it also fails if a large size
-    // exceeds the machine's memory, maxmemory, or under `noeviction` what is left of maxmemory.
+    // exceeds the machine's memory, or a limit of datatypes/command/growth.h.
     // A value that creates several buffers at once should check their sum first.
     static Status check_size(const Context& cx, std::uint64_t bytes);
     // Fails if check_size() or the allocation does.

@@ -6,6 +6,7 @@
 
 #include "datatypes/command/context.h"
 #include "datatypes/command/database_index.h"
+#include "datatypes/command/growth.h"
 #include "datatypes/command/precomputation.h"
 #include "datatypes/command/value_replication.h"
 #include "datatypes/core/owned_value.h"
@@ -25,6 +26,25 @@ Result<Database*> database_at(Context& cx, Bytes word) {
 Status reply_flag(Context& cx, bool value) {
     cx.reply().integer(value ? 1 : 0);
     return {};
+}
+
+// For the value of `entry` under another key. `replaced` may be null.
+Growth growth_of_key(const Entry& entry, const Database& target, const Key& to, const Entry* replaced) {
+    return {.db = target.index(),
+            .key = to.text,
+            .bytes = estimated_bytes(entry.value()),
+            .freed_bytes = replaced != nullptr ? estimated_bytes(replaced->value()) : 0};
+}
+
+Status check_namespace_change(const Context& cx, const Entry& entry, const Database& target, const Key& to,
+                              const Entry* replaced) {
+    if (cx.keyspace.namespaces() == nullptr) [[likely]]
+        return {};
+    if (cx.keyspace.named_namespace(cx.db().index(), entry.key()) == cx.keyspace.named_namespace(target.index(), to.text))
+        return {};
+    Growth growth = growth_of_key(entry, target, to, replaced);
+    growth.is_moved = true;
+    return check_growth(cx, growth);
 }
 
 // ---- RENAME, RENAMENX ----
@@ -48,7 +68,11 @@ Status rename(Context& cx) {
     const Key to = cx.next_key();
     Entry* entry = cx.write(from);
     if (entry == nullptr) return errors::kNoSuchKey;
-    if (from.text != to.text) apply_rename(cx, from, entry, to, cx.write(to));
+    if (from.text != to.text) {
+        Entry* const in_the_way = cx.write(to);
+        KEEL_TRY(check_namespace_change(cx, *entry, cx.db(), to, in_the_way));
+        apply_rename(cx, from, entry, to, in_the_way);
+    }
     cx.reply().ok();
     return {};
 }
@@ -60,6 +84,7 @@ Status renamenx(Context& cx) {
     Entry* entry = cx.write(from);
     if (entry == nullptr) return errors::kNoSuchKey;
     if (from.text == to.text || cx.write(to) != nullptr) return reply_flag(cx, false);
+    KEEL_TRY(check_namespace_change(cx, *entry, cx.db(), to, nullptr));
     apply_rename(cx, from, entry, to, nullptr);
     return reply_flag(cx, true);
 }
@@ -78,6 +103,7 @@ Status move(Context& cx) {
     if (target == &cx.db()) return errors::kSameObject;
     Entry* entry = cx.write(key);
     if (entry == nullptr || target->write(key) != nullptr) return reply_flag(cx, false);
+    KEEL_TRY(check_namespace_change(cx, *entry, *target, key, nullptr));
 
     cx.db().move_to(key, entry, *target, key);
     cx.appeared(*target, key.text);
@@ -145,6 +171,7 @@ std::unique_ptr<Precomputation> plan_copy(Context& cx, PrecomputationInputs& inp
     if (options->target == &cx.db() && from.text == to.text) return nullptr;
     if (!options->replace && options->target->peek(to) != nullptr) return nullptr;
     if (type_ops(entry->type()).clone_in_steps == nullptr) return nullptr;
+    if (!has_room_for(cx, growth_of_key(*entry, *options->target, to, options->target->peek(to)))) return nullptr;
     return std::make_unique<Cloning>(entry->value());
 }
 
@@ -162,6 +189,9 @@ Status copy(Context& cx) {
     const auto cloning = take_precomputed<Cloning>(cx);
     Entry* in_the_way = target.write(to);
     if (in_the_way != nullptr && !options.replace) return reply_flag(cx, false);
+    if (!cloning) {  // otherwise its plan has checked that
+        KEEL_TRY(check_growth(cx, growth_of_key(*entry, target, to, in_the_way)));
+    }
 
     const ValueRef value = entry->value();
     const ValueRef second = cloning ? cloning->release() : type_ops(value.type).clone(value);

@@ -158,12 +158,13 @@ Status read_all(Context& cx, const Key& key, const std::vector<Step>& steps) {
 }
 
 // Makes the string reach the last byte that the steps may write. Whether it grew.
-bool make_room(Context& cx, const Key& key, Entry* entry, const std::vector<Step>& steps) {
+Result<bool> make_room(Context& cx, const Key& key, Entry* entry, const std::vector<Step>& steps) {
     std::size_t size = 0;
     for (const Step& step : steps) {
         if (step.action != Action::get) size = std::max<std::size_t>(size, (step.offset + step.type.width + 7) >> 3);
     }
     const std::size_t before = entry != nullptr ? length(*entry) : 0;
+    KEEL_TRY(check_padding(cx, key, before, size));
     const bool grows = size > before;
     // A raw string from now on, grown or not.
     splice(cx, key, entry, grows ? size - 1 : before, grows ? Bytes{"\0", 1} : Bytes{});
@@ -200,7 +201,7 @@ Written run_step(Context& cx, const Key& key, const Step& step) {
 Status write_all(Context& cx, const Key& key, const std::vector<Step>& steps) {
     Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::string));
-    const bool grew = make_room(cx, key, entry, steps);
+    KEEL_TRY(const bool grew, make_room(cx, key, entry, steps));
     std::size_t changes = 0;
     cx.reply().array(steps.size());
     for (const Step& step : steps) {

@@ -34,6 +34,7 @@ Status setbit(Context& cx) {
     IntegerText scratch;
     const Bytes text = entry != nullptr ? entry->text(scratch) : Bytes{};
     const std::uint64_t byte = offset >> 3;
+    KEEL_TRY(check_padding(cx, key, text.size(), byte + 1));
     const bool before = bit_at(text, offset);
     const bool changes = byte >= text.size() || before != (*bit == 1);
     char value = byte < text.size() ? text[byte] : '\0';
@@ -218,6 +219,11 @@ Status bitop(Context& cx) {
     }
 
     Entry* existing = cx.write(destination);
+    if (size > kMinDeclaredGrowthBytes) {
+        const std::size_t replaced = existing != nullptr ? estimated_bytes(existing->value()) : 0;
+        KEEL_TRY(
+            check_growth(cx, {.db = cx.db().index(), .key = destination.text, .bytes = size, .freed_bytes = replaced}));
+    }
     if (size != 0) {
         const Entry* stored = store_combination(cx, destination, existing, op, sources, size);
         cx.changed(destination.text, events::kSet);

@@ -11,6 +11,7 @@
 
 #include "conf/settings/clients.h"
 #include "datatypes/command/context.h"
+#include "datatypes/command/growth.h"
 
 namespace keel::string {
 
@@ -28,6 +29,14 @@ std::size_t splice(Context& cx, const Key& key, Entry* existing, std::size_t off
     if (length > cx.settings.clients.max_bulk_bytes && !is_replayable_length(cx, length)) [[unlikely]]
         return errors::kStringTooLong;
     return {};
+}
+
+// Whether the memory limits allow a string of `before` bytes to be padded to `after` bytes.
+[[nodiscard]] inline Status check_padding(const Context& cx, const Key& key, std::uint64_t before, std::uint64_t after) {
+    if (after <= before + kMinDeclaredGrowthBytes) [[likely]]
+        return {};
+    return check_large_growth(
+        cx, {.db = cx.db().index(), .key = key.text, .bytes = after - before, .copied_bytes = before});
 }
 
 }  // namespace keel::string

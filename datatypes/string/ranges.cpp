@@ -51,6 +51,9 @@ Status strlen_of(Context& cx) {
 
 Status write_at(Context& cx, const Key& key, Entry* entry, std::size_t offset, Bytes piece, Event event) {
     KEEL_TRY(check_length(cx, std::uint64_t{offset} + piece.size()));
+    if (offset > kMinDeclaredGrowthBytes) {  // admission has counted the piece
+        KEEL_TRY(check_padding(cx, key, entry != nullptr ? length(*entry) : 0, offset));
+    }
     const std::size_t size = splice(cx, key, entry, offset, piece);
     cx.changed(key.text, event);
     cx.reply().integer(static_cast<std::int64_t>(size));

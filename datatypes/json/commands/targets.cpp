@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "conf/settings/memory.h"
+#include "datatypes/command/growth.h"
 
 namespace keel::json {
 
@@ -77,7 +78,11 @@ Status check_growth(const Context& cx, Node root, std::size_t added_bytes, std::
 Status check_maxmemory(const Context& cx, std::size_t added_bytes) {
     const std::uint64_t maxmemory = cx.settings.memory.max_bytes;
     if (maxmemory != 0 && added_bytes > maxmemory && !cx.caller->is_obeyed) return errors::kOom;
-    return {};
+    if (added_bytes <= kMinDeclaredGrowthBytes) return {};
+    // What it replaces is not known here, and neither is the key if the command has several.
+    const Bytes key = cx.command->last_key() == 1 ? cx.args.words()[1] : Bytes{};
+    return check_large_growth(cx,
+                              {.db = cx.db().index(), .key = key, .bytes = added_bytes, .freed_bytes = added_bytes});
 }
 
 }  // namespace keel::json
