@@ -6,6 +6,7 @@
 #include "conf/key_prefix.h"
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/commands/definition_change.h"
+#include "datatypes/search/commands/definition_limit.h"
 #include "datatypes/search/migration/kept_definitions.h"
 #include "datatypes/search/replies/info_reply.h"
 #include "datatypes/search/saved_indexes.h"
@@ -68,6 +69,7 @@ Status create_locally(Context& cx, DefinitionRequest request) {
         if (!cx.args.logged()) return kIndexExists;
         if (existing->definition().name == request.definition.name) catalog->drop(*existing);
     }
+    KEEL_TRY(check_definition_limit(cx, request.definition.prefixes));
     // Redis accepts such a prefix.
     if (const auto warning =
             kept_prefix_warning(request.definition.prefixes, "search index " + quoted(Bytes{request.definition.name}),
@@ -88,6 +90,7 @@ Status ft_create(Context& cx) {
 Status ft_alter(Context& cx) {
     KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
     KEEL_TRY(DefinitionRequest request, parse_alter(index->definition(), cx.args.rest()));
+    KEEL_TRY(check_definition_limit(cx, index->definition().prefixes));
     index->extend(std::move(request.definition), !request.skips_scan);
     cx.keyspace.search->schedule(*index);
     return reply_changed(cx);
@@ -122,6 +125,7 @@ Status point_alias(Context& cx, bool replaces) {
         KEEL_TRY(require_access(cx, old->definition()));
     }
     KEEL_TRY(require_access_if_kept(cx, *catalog, alias));
+    KEEL_TRY(check_definition_limit(cx, index->definition().prefixes));
     KeptDefinitions{*catalog, cx.db()}.remove_alias(alias);
     catalog->set_alias(cx.db(), alias, std::move(index));
     return reply_changed(cx);
@@ -146,6 +150,7 @@ Status ft_synupdate(Context& cx) {
     KEEL_TRY(const std::shared_ptr<Index> index, next_index(cx));
     const auto group = cx.args.next<Bytes>();
     const bool skips_scan = cx.args.accept("SKIPINITIALSCAN");
+    KEEL_TRY(check_definition_limit(cx, index->definition().prefixes));
     index->add_synonyms(group, cx.args.rest(), !skips_scan);
     cx.keyspace.search->schedule(*index);
     return reply_changed(cx);

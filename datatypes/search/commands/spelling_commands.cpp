@@ -4,6 +4,7 @@
 // key patterns could read and change each other's words.
 #include "datatypes/search/commands/common.h"
 #include "datatypes/search/commands/definition_change.h"
+#include "datatypes/search/commands/definition_limit.h"
 #include "datatypes/search/commands/spell_check.h"
 #include "datatypes/search/parsing/option_values.h"
 #include "datatypes/search/parsing/request.h"
@@ -29,7 +30,13 @@ Status change_word_list(Context& cx, Handler::Plain handler) {
     return run_definition_change(cx, {.apply = handler, .is_dictionary = true});
 }
 
-Status ft_dictadd(Context& cx) { return change_word_list(cx, change_words<&SpellingDictionaries::add>); }
+Status add_words(Context& cx) {
+    KEEL_TRY(catalog_of(cx));
+    KEEL_TRY(check_definition_limit(cx, std::array{std::string{cx.args.peek()}}));
+    return change_words<&SpellingDictionaries::add>(cx);
+}
+
+Status ft_dictadd(Context& cx) { return change_word_list(cx, add_words); }
 Status ft_dictdel(Context& cx) { return change_word_list(cx, change_words<&SpellingDictionaries::remove>); }
 
 // Null if there is none.
