@@ -105,6 +105,7 @@ void apply_namespace_settings(Server& server) {
     server.memory.configure_keyspace();
     if (!had_namespaces && server.settings.namespaces.all.empty()) return;
     server.namespace_levels.update();
+    server.consistency.note_namespace_change();
     apply_feed_settings(server);
     server.clients.each([](Session& session) { session.consistency.min_level = ConsistencyLevel::eventual; });
     if (server.keyspace.namespaces() == nullptr) return;

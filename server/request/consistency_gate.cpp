@@ -239,11 +239,27 @@ void ConsistencyGate::note_refusal(Session& session, const Call& call, Error& er
 
 // ---- Held replies
 
+// Until then, the previous object is still correct for its prefixes.
+void ConsistencyGate::follow_strong_namespaces() {
+    if (server_.keyspace.changes.has_records()) return;  // an observer cannot be added now
+    has_new_namespaces_ = false;
+    std::vector<RecentWrites::Prefix> prefixes;
+    for (const NamespaceSettings& space : server_.settings.namespaces.all) {
+        if (space.level == ConsistencyLevel::strong) prefixes.push_back({space.db, space.prefix});
+    }
+    if (prefixes.empty()) return strong_writes_.reset();
+    if (strong_writes_ != nullptr && strong_writes_->prefixes() == prefixes) return;
+    strong_writes_ = std::make_unique<RecentWrites>(server_.keyspace, server_.stream, std::move(prefixes));
+}
+
 // As a replication offset. `end`: that of the stream's end.
-std::uint64_t ConsistencyGate::last_change(const Call* call, std::uint64_t end) {
+std::uint64_t ConsistencyGate::last_change(const Call* call, int db, std::uint64_t end) {
+    const bool is_covered = strong_writes_ != nullptr && call != nullptr && strong_writes_->covers(*call, db);
+    if (!is_covered && recent_writes_ == nullptr)
+        recent_writes_ = std::make_unique<RecentWrites>(server_.keyspace, server_.stream);
+    const std::uint64_t changed = (is_covered ? strong_writes_ : recent_writes_)->last_change(call);
     const std::uint64_t position = server_.stream.position();
-    if (recent_writes_ == nullptr) recent_writes_ = std::make_unique<RecentWrites>(server_.keyspace, server_.stream);
-    return end - std::min(end, position - std::min(position, recent_writes_->last_change(call)));
+    return end - std::min(end, position - std::min(position, changed));
 }
 
 void ConsistencyGate::hold(Session& session, const Call* call) {
@@ -261,7 +277,7 @@ void ConsistencyGate::hold(Session& session, const Call* call) {
     } else {
         const bool has_leases = server_.settings.replication.lease_reads;
         const bool needs_keys = has_leases || level == ConsistencyLevel::strong;
-        needed = watermarks.need_for_read(level, end, needs_keys ? last_change(call, end) : end);
+        needed = watermarks.need_for_read(level, end, needs_keys ? last_change(call, session.db_index, end) : end);
         if (has_leases && needed.memory <= end && server_.settings.replication.consistency_voters > 1)
             ++server_.stats.consistency.lease_reads;
     }

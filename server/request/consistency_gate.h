@@ -48,9 +48,16 @@ class ConsistencyGate {
     // After a request with Session::holds_reply has run. Null: it is not known what the reply depends on.
     void hold(Session& session, const Call* call);
 
+    // After a change of the namespaces.
+    void note_namespace_change() { has_new_namespaces_ = true; }
+
     // Once per event-loop iteration, after all commands.
     void settle() {
         reads_.settle();
+        if (has_new_namespaces_) [[unlikely]]
+            follow_strong_namespaces();
+        if (strong_writes_ != nullptr) strong_writes_->settle();
+        if (recent_writes_ != nullptr) recent_writes_->settle();
         if (has_held_) [[unlikely]]
             release_confirmed();
     }
@@ -64,13 +71,16 @@ class ConsistencyGate {
     [[nodiscard]] Result<Ran> check_demand(Session& session, const Call& call, ConsistencyDemand& demand);
     [[nodiscard]] Status check_level(Session& session, const Call& call, ConsistencyLevel level);
     void begin_request(Session& session, const ConsistencyDemand& demand);
-    [[nodiscard]] std::uint64_t last_change(const Call* call, std::uint64_t end);
+    [[nodiscard]] std::uint64_t last_change(const Call* call, int db, std::uint64_t end);
+    void follow_strong_namespaces();
     void release_confirmed();
 
     Server& server_;
     SessionReads reads_;
     EvictableWrites evictable_writes_;
+    std::unique_ptr<RecentWrites> strong_writes_;  // of the STRONG namespaces; null if there are none
     std::unique_ptr<RecentWrites> recent_writes_;  // from the first read that needs it
+    bool has_new_namespaces_ = false;              // since `strong_writes_` was chosen
     bool has_held_ = false;                        // any reply, since the start
     std::uint64_t epoch_ = 0;                      // that HeldReplies knows
 };
