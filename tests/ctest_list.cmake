@@ -340,7 +340,7 @@ set(e2e_tsan test_io_threads test_protocol test_pipelines test_many_at_once test
 set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_settings_cluster test_settings_comparison
               test_store_connector test_store_connector_writes test_store_sqlite_permissions test_store_connections
               test_store_columns test_store_shared_rows test_sites_tools test_encrypted_scratch test_encrypted_tools
-              test_namespace_applications test_sites_sessions test_dataset_parts
+              test_namespace_applications test_namespace_flush test_sites_sessions test_dataset_parts
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
               test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources

@@ -80,8 +80,8 @@ Status check_large_growth(const Context& cx, const Growth& growth) {
     }
     Namespace& space = *cx.keyspace.named_namespace(growth.db, growth.key);
     ++space.counters.refused;
-    return Error{
-        fmt::format("OOM the requested size does not fit in the 'maxmemory' of namespace '{}'.", space.settings().name)};
+    return Error{fmt::format("OOM the requested size does not fit in the 'maxmemory' of namespace '{}'.",
+                             space.settings().name)};
 }
 
 }  // namespace keel

@@ -143,10 +143,10 @@ void PartialFlushes::flush_partly(Context& cx, Database& db, bool lazily) {
         definitions.drop_in_cluster(cx.effects);  // any other node may be a replaced primary or a copy
     }
     const auto found = jobs_.find(db.index());
-    if (found != jobs_.end() && !found->second.is_running)
-        found->second.sweep->finish(lazily);
-    else
-        make_sweep(db)->finish(lazily);
+    if (found == jobs_.end() || found->second.is_running) return make_sweep(db)->finish(lazily);
+    Job& job = found->second;
+    job.sweep->finish(lazily);
+    if (job.expected_requests != 0 && --job.expected_requests == 0) job.idle_iterations = kMaxSweepIdleIterations;
 }
 
 // ---- Slices
@@ -166,7 +166,10 @@ bool PartialFlushes::work() {
     }
     if (server_.clock.steady_us() < next_slice_us_) return false;
     if (!run_slice()) return true;
-    for (auto& [db, job] : jobs_) job.is_running = false;
+    for (auto& [db, job] : jobs_) {
+        job.is_running = false;
+        job.expected_requests = waiting_.size();
+    }
     readmit_all();
     return true;
 }

@@ -56,6 +56,7 @@ class PartialFlushes final : public Service, public Flusher {
         bool is_lazy = false;
         bool is_running = true;   // false: it only records writes, for the requests that were readmitted
         int idle_iterations = 0;  // since then
+        std::size_t expected_requests = 0;
     };
 
     [[nodiscard]] std::unique_ptr<FlushSweep> make_sweep(Database& db) const;

@@ -29,9 +29,7 @@ std::uint64_t gone(const Effects& effects) {
     return count;
 }
 
-bool changes_search_definitions(const Rewrite& what) {
-    return what.words.front().starts_with("FT.");
-}
+bool changes_search_definitions(const Rewrite& what) { return what.words.front().starts_with("FT."); }
 
 }  // namespace
 

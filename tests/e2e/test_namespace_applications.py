@@ -8,6 +8,7 @@ import time
 import pytest
 
 from keel import hang_timeout, info_of, keel_only, npm_package
+from levels import AOF, single_voter
 from namespaces import MB, check, limit_server, start_with, usage, wait_until_scanned
 
 pytestmark = keel_only
@@ -50,15 +51,19 @@ steps[step]().then(() => { console.log(JSON.stringify(numbers)); process.exit(0)
 """
 
 
+def django_cache(server, db=0, login=""):
+    settings = pytest.importorskip("django.conf").settings
+    if not settings.configured:
+        settings.configure()
+    backend = pytest.importorskip("django_redis.cache")
+    return backend.RedisCache("redis://%s127.0.0.1:%d/%d" % (login, server.port, db), {"KEY_PREFIX": "site"})
+
+
 class Site:
     """A Django cache and a BullMQ queue on one server, which gets MEMORY bytes for both."""
 
     def __init__(self, server, c, db=0, login=""):
-        settings = pytest.importorskip("django.conf").settings
-        if not settings.configured:
-            settings.configure()
-        backend = pytest.importorskip("django_redis.cache")
-        self.cache = backend.RedisCache("redis://%s127.0.0.1:%d/%d" % (login, server.port, db), {"KEY_PREFIX": "site"})
+        self.cache = django_cache(server, db, login)
         self.warnings = ""
         self._server = server
         self._directory = npm_package("bullmq", "ioredis")
@@ -130,6 +135,17 @@ def test_a_cache_in_its_own_database_can_be_cleared(start):
         site.cache.clear()
         assert usage(c)["cache"]["keys"] == 0
         assert site.queue("list") == list(range(JOBS))
+
+
+def test_clearing_the_cache_leaves_a_namespace_with_flush_no(start):
+    server = single_voter(start, {**AOF, "namespace": ["cache site: policy allkeys-lru",
+                                                       "orders order: consistency strong flush no"]})
+    cache = django_cache(server)
+    with server.client() as c:
+        assert c("SET", "order:1", "paid") == "OK"
+        cache.set_many({"page:%d" % number: number for number in range(3000)})
+        cache.clear()
+        assert cache.get("page:1") is None and c("KEYS", "*") == [b"order:1"] and c("GET", "order:1") == b"paid"
 
 
 def test_without_namespaces_allkeys_lru_loses_jobs(start):

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The consistency level of a namespace, for clients that never ask for one."""
+import contextlib
+import resource
+
 import pytest
 
 from group import together
@@ -137,3 +140,47 @@ def test_sources_and_the_cache_of_an_order_are_not_reported(start):
         assert stats(server)["evictable_writes"] == 0
         assert c.pipeline([["CONSISTENCY", "STRONG", "SET", "cache:3", 1], ["MSET", "order:4", 1, "lock:4", 1]]) == ["OK", "OK"]
         assert stats(server)["evictable_writes"] == 2
+
+
+@contextlib.contextmanager
+def full_disk(server):
+    """A write of `cache:last` has failed to reach the AOF, which cannot grow until the block ends."""
+    aof_bytes = int(server.info("persistence")["aof_current_size"])
+    resource.prlimit(server.pid, resource.RLIMIT_FSIZE, (aof_bytes, resource.RLIM_INFINITY))
+    try:
+        with server.client() as writer:
+            writer.send("SET", "cache:last", "v" * MB)
+            wait_for(lambda: server.info("persistence")["aof_last_write_status"] == "err")
+        yield
+    finally:
+        resource.prlimit(server.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
+
+
+@pytest.mark.parametrize("earlier_read", [False, True])
+@pytest.mark.parametrize("flush", [["PING"], ["FLUSHDB"], ["FLUSHALL"]], ids=lambda words: words[0])
+def test_synced_keys_stay_readable_when_other_keys_fill_the_disk(start, earlier_read, flush):
+    server = single_voter(start, {**AOF, "namespace": "orders order: consistency strong flush no"})
+    orders = ["order:%d" % i for i in range(100)]
+    with server.client() as c:
+        assert c("FLUSHALL", "FORCE") == c("MSET", *(word for key in orders for word in (key, 1))) == "OK"
+        if earlier_read:
+            assert c("GET", orders[0]) == b"1"
+        assert c.pipeline([["SELECT", 1], ["SET", "fill", "v" * MB], flush, ["SELECT", 0]])[-1] == "OK"
+        assert c("MSET", *(word for i in range(20_000) for word in ("cache:%d" % i, 1))) == "OK"
+        assert c("CONFIG", "SET", "consistency-timeout", 50) == "OK"
+        with full_disk(server):
+            assert c.pipeline([["GET", key] for key in orders]) == c("MGET", *orders) == [b"1"] * len(orders)
+            assert code(c("MGET", orders[0], "cache:last")) == "UNCERTAIN", "that key is not on disk"
+
+
+def test_a_key_that_is_not_synced_is_not_read(start):
+    server = single_voter(start, {**AOF, "namespace": "orders order: consistency strong"})
+    with server.client() as c:
+        assert c("MSET", "order:1", 1, "new:1", 1) == c("CONFIG", "SET", "consistency-timeout", 50) == "OK"
+        with stalled_fsync(server):
+            assert c("SET", "new:1", 2) == c("NAMESPACE", "ADD", "new", "new:", "consistency", "strong") == "OK"
+            assert code(c("GET", "new:1")) == "UNCERTAIN"
+        for write in (["SET", "order:1", 2], ["FLUSHDB"]):
+            wait_for(lambda: c("SET", "order:1", 1) == "OK", 30)
+            with stalled_fsync(server):
+                assert code(c(*write)) == code(c("GET", "order:1")) == code(c("GET", "order:1")) == "UNCERTAIN"

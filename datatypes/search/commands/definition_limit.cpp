@@ -62,8 +62,8 @@ Status check_definition_limit(const Context& cx, std::span<const std::string> pr
         const std::uint64_t added = bytes_of_texts(cx.args.words());
         if (defined_bytes_in(*cx.keyspace.search, cx.db(), settings) + added <= settings.max_bytes) continue;
         ++space->counters.refused;
-        return Error{fmt::format("OOM the search definitions and dictionaries of namespace '{}' would exceed its maxmemory",
-                                 settings.name)};
+        return Error{fmt::format(
+            "OOM the search definitions and dictionaries of namespace '{}' would exceed its maxmemory", settings.name)};
     }
     return {};
 }
