@@ -201,11 +201,12 @@ void MemoryAccounts::cron() {
 MemoryGuard::Holders MemoryAccounts::holders() const {
     const PoolUse use = named_pool_use();
     const std::uint64_t holes = excess_over(sample_.anonymous_bytes, used_memory());
-    return {.client_bytes = use.client_buffers + socket_bytes_,
-            .replica_bytes = server_.replicator.node().replicas().held_bytes(),
-            .draining_bytes = use.aof + use.long_reads + child_.own_bytes,
-            .hole_bytes = server_.compaction.running() ? holes : 0,
-            .freeing_bytes = server_.keyspace.bytes_being_freed()};
+    return {
+        .client_bytes = use.client_buffers + socket_bytes_,
+        .replica_bytes = server_.replicator.node().replicas().held_bytes(),
+        .draining_bytes = std::min(use.aof, server_.append_log.draining_bytes()) + use.long_reads + child_.own_bytes,
+        .hole_bytes = server_.compaction.running() ? holes : 0,
+        .freeing_bytes = server_.keyspace.bytes_being_freed()};
 }
 
 void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
@@ -213,6 +214,8 @@ void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
     server_.keyspace.pool.size_bytes = pool;
     server_.tracking.set_max_bytes(restrictions.gives_back ? pool / 32 : pool / 4);
     server_.clients.set_pool(pool, restrictions.pauses_output);
+    // The next iteration resumes a replication stream that has waited.
+    if (server_.memory_limit.delays_writers() && !restrictions.delays_writers) server_.poller.post([] {});
     server_.memory_limit.set_delays_writers(restrictions.delays_writers);
 
     Memory& memory = server_.config.edit(server_.settings.memory);
@@ -221,6 +224,7 @@ void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
     derive_sizes();
     if (had_max != (memory.max_bytes != 0)) server_.apply_settings();
     if (std::exchange(was_full_, guard.is_full()) || !was_full_) return;
+    if (server_.role.is_replica || server_.loading.active()) return;  // they report it if the data does not fit
     log_warning(
         "The data has filled memory-limit ({}), so maxmemory-policy applies from {} on. Raise the limit, delete keys, "
         "or "

@@ -140,6 +140,10 @@ class Log final : public Durability {
     [[nodiscard]] std::uint64_t memory_bytes() const {
         return buffer_.memory_bytes() + kept_memory_ + spare_bytes_ + spares_.capacity() * sizeof(std::string);
     }
+    // The part that writing and fsync will free. Empty buffers stay.
+    [[nodiscard]] std::uint64_t draining_bytes() const {
+        return (buffer_.empty() ? 0 : buffer_.memory_bytes()) + kept_memory_;
+    }
     [[nodiscard]] bool sync_pending() const { return syncs_.any(); }
     [[nodiscard]] std::uint64_t delayed_syncs() const { return delayed_syncs_; }
 

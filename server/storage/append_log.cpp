@@ -294,6 +294,8 @@ std::uint64_t AppendLog::memory_bytes() const {
     return parts_ == nullptr ? 0 : deps_.stream.memory_bytes() + parts_->log.memory_bytes();
 }
 
+std::uint64_t AppendLog::draining_bytes() const { return parts_ == nullptr ? 0 : parts_->log.draining_bytes(); }
+
 AppendLog::Figures AppendLog::figures() const {
     Figures out;
     out.failed_commands = failed_commands_;

@@ -148,6 +148,8 @@ class AppendLog final : private DurabilityListener {
     [[nodiscard]] bool beginning() const;
     // What waits to be written or synced. It goes by itself: no key should go for it.
     [[nodiscard]] std::uint64_t memory_bytes() const;
+    // The part of it that is freed if writers wait.
+    [[nodiscard]] std::uint64_t draining_bytes() const;
 
     struct Figures {
         bool rewriting = false;
