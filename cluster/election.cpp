@@ -142,6 +142,7 @@ std::string Election::find_obstacle(std::int64_t now) const {
 
 std::string Election::find_setting_obstacle() const {
     if (cx_.host.data().lacks_settings) return "its settings differ from those of its primary; see INFO settings";
+    if (cx_.host.data().is_out_of_memory) return "the data of its primary does not fit in its `memory-limit`";
     if (cx_.settings.replica_no_failover) return "`cluster-replica-no-failover` is on";
     if (cx_.host.data().bypasses_voters) return "the shard has voters, and this replica has `consistency-voters 0`";
     return {};

@@ -24,6 +24,7 @@ struct DataState {
     std::int64_t link_down_us = 0;    // when the link went down, by the steady clock
     bool is_voter = false;            // `consistency-voters`
     bool lacks_settings = false;      // it would corrupt the data of its primary, whose settings differ
+    bool is_out_of_memory = false;    // it has stopped replicating, because its primary's data does not fit
     bool is_migrating_keys = false;   // a MIGRATE has yet to delete keys, even if writes are paused
     bool is_migrating_slots = false;  // the ledger of atomic slot migrations has a record
     bool bypasses_voters = false;     // its primary has voters, but this replica has `consistency-voters 0`

@@ -11,6 +11,7 @@
 #include "datatypes/json/type.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "datatypes/timeseries/type.h"
+#include "persistence/load_room.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_stream.h"
@@ -238,7 +239,7 @@ Status DumpCommands::restore(Context& cx) {
     const Result<Restored> restored = load_payload(cx, payload, scratch);
     if (!restored) {
         log_verbose("RESTORE of {} refused: {}", user_data(quoted(key.text)), restored.error().text());
-        return kBadFormat;
+        return restored.error().is(kNoRoomToLoad) ? kNoRoomToLoad : kBadFormat;
     }
     const ValueRef& value = restored->value;
 

@@ -83,6 +83,7 @@ struct LinkStatus {
     bool has_progress = false;        // data has arrived recently, or is being loaded
     bool has_diverged = false;        // the data may lack writes of its own stream, until a full resync
     std::uint64_t backlog_start = 0;  // a voter below this offset would need a full resync from this server
+    bool is_out_of_memory = false;    // it has stopped, because the primary's data does not fit
 
     [[nodiscard]] bool is_resync_advancing() const { return is_resyncing && has_progress; }
 };

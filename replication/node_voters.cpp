@@ -170,7 +170,8 @@ LinkStatus Node::link_status() const {
             .is_resyncing = state == State::receiving || is_loading(),
             .has_progress = is_loading() || link_.has_stored() || (state >= State::receiving && is_alive),
             .has_diverged = needs_full_resync_,
-            .backlog_start = backlog_.first()};
+            .backlog_start = backlog_.first(),
+            .is_out_of_memory = link_.is_out_of_memory()};
 }
 
 void Node::lead_epoch(std::uint64_t epoch) {

@@ -4,14 +4,15 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "conf/settings/clients.h"
+#include "conf/settings/memory.h"
 #include "conf/settings/network.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "datatypes/command/release.h"
+#include "persistence/load_room.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
@@ -29,6 +30,14 @@ constexpr std::int64_t kSecond = 1'000'000;
 constexpr std::size_t kMaxLine = 16 * 1024;
 constexpr std::size_t kMarkBytes = 40;
 constexpr std::size_t kIdBytes = 40;
+constexpr std::uint64_t kMinStoredBytes = std::uint64_t{1} << 20;
+
+// Invariants 5 and 6.
+std::int64_t long_backoff_s(int earlier_backoffs) {
+    constexpr std::int64_t kFirstDelayS = 30;
+    constexpr int kMaxDoublings = 6;
+    return kFirstDelayS << std::min(earlier_backoffs, kMaxDoublings);
+}
 
 Bytes take_first_word(Bytes& text) {
     const std::size_t size = std::min(text.find(' '), text.size());
@@ -76,6 +85,7 @@ void ReplicaLink::follow(const Address& primary, bool takes_over) {
     is_load_inherited_ = loads;
     keeps_since_us_ = 0;
     full_failures_ = rejections_ = 0;
+    wants_snapshot_ = false;
     backoff_until_us_ = 0;
     last_error_.clear();
     upstream_ids_.clear();
@@ -96,6 +106,7 @@ void ReplicaLink::stop() {
 }
 
 void ReplicaLink::finish() {
+    exceeded_limit_bytes_.reset();
     const bool has_more = state_ == State::loading || has_stored();
     if (!has_more) return stop();
     is_enabled_ = false;
@@ -147,10 +158,8 @@ std::int64_t ReplicaLink::full_retry_us() {
 
 // Invariant 5.
 void ReplicaLink::back_off() {
-    constexpr std::int64_t kFirstDelayS = 30;
-    constexpr int kMaxDoublings = 6;
     if (++rejections_ < 2) return;
-    const std::int64_t delay_s = kFirstDelayS << std::min(rejections_ - 2, kMaxDoublings);
+    const std::int64_t delay_s = long_backoff_s(rejections_ - 2);
     backoff_until_us_ = clock_.steady_us() + delay_s * kSecond;
     log_warning(
         "Data from the primary {}:{} was rejected {} times; the next full resynchronization starts in {} s. "
@@ -159,7 +168,32 @@ void ReplicaLink::back_off() {
 }
 
 void ReplicaLink::cancel_backoff() {
-    if (rejections_ > 0) retry_us_ = backoff_until_us_ = 0;
+    if (rejections_ > 0 || is_out_of_memory()) retry_us_ = backoff_until_us_ = 0;
+}
+
+void ReplicaLink::stop_for_memory(Bytes why) {
+    const bool may_fit_unstored = stored_bytes_ > kMinStoredBytes && !std::exchange(stores_little_, true);
+    fail(why);
+    reader_.begin(reader_.database());  // frees an incomplete transaction
+    if (!is_enabled_) return;
+    exceeded_limit_bytes_ = settings_.memory.limit_bytes;
+    if (may_fit_unstored) return;
+    const std::int64_t delay_s = long_backoff_s(memory_stops_++);
+    backoff_until_us_ = clock_.steady_us() + delay_s * kSecond;
+    wants_snapshot_ = true;
+    log_warning(
+        "This replica is out of memory and has stopped replicating. It resumes when its memory limit is raised. In "
+        "case the primary's data has shrunk, it tries a full resynchronization in {} s, or when REPLICAOF is repeated",
+        delay_s);
+}
+
+void ReplicaLink::resume_if_limit_raised() {
+    const std::uint64_t limit = settings_.memory.limit_bytes;
+    if (!exceeded_limit_bytes_ || (limit != 0 && limit <= *exceeded_limit_bytes_)) return;
+    log_notice("The memory limit has been raised: resuming replication");
+    exceeded_limit_bytes_.reset();
+    wants_snapshot_ = false;
+    retry_us_ = backoff_until_us_ = 0;
 }
 
 void ReplicaLink::fail(Bytes why) {
@@ -397,7 +431,7 @@ void ReplicaLink::on_handshake_done() {
     // A voter has to know whom it follows. Others need no right to REPLCONF.
     if (!denial_.empty() && greeting_.empty() && !owner_.abilities().empty()) return on_refused(denial_);
     if (!owner_.accepts(greeting_) || keeps_old_data()) return;
-    const std::optional<Position> position = owner_.position();
+    const std::optional<Position> position = wants_snapshot_ ? std::nullopt : owner_.position();
     std::string out;
     if (position) {
         log_notice("Trying a partial resynchronization (request {}:{}).", position->id, position->offset + 1);
@@ -591,12 +625,15 @@ void ReplicaLink::received_all() {
 void ReplicaLink::on_loaded(const Status& loaded, int db) {
     if (state_ != State::loading) return;
     if (!loaded && is_enabled_) {
+        if (LoadRoom::is_refusal(loaded.error())) return stop_for_memory(loaded.error().text());
         fail(loaded.error().text());
         if (snapshot_verified_) back_off();
         return;
     }
     if (!loaded) return go_idle(0);
     log_notice("MASTER <-> REPLICA sync: Finished with success");
+    wants_snapshot_ = false;
+    note_enough_memory();
     begin_streaming(db);
 }
 
@@ -616,11 +653,14 @@ void ReplicaLink::begin_streaming(int db) {
 
 // ---- The stream
 
+// At most half of the free memory, which the snapshot needs too.
 std::uint64_t ReplicaLink::max_stored_bytes() const {
     const std::uint64_t own = settings_.replication.full_sync_buffer_limit_bytes;
     const std::uint64_t usual = settings_.clients.replica_output.hard_bytes;
-    if (own != 0) return own;
-    return usual != 0 ? usual : std::numeric_limits<std::uint64_t>::max();
+    const std::uint64_t spare = stores_little_ ? 0 : stored_bytes_ / 2 + host_.free_memory_bytes() / 2;
+    const std::uint64_t affordable = std::max(spare, kMinStoredBytes);
+    const std::uint64_t configured = own != 0 ? own : usual;
+    return configured != 0 ? std::min(configured, affordable) : affordable;
 }
 
 // What does not fit stays with the primary. While the snapshot comes on the same connection, the primary is asked to keep it,
@@ -637,7 +677,7 @@ std::size_t ReplicaLink::keep_stream(Bytes bytes) {
         append_request(out, {"REPLCONF", "keel-stream", "stop"});
         host_.send(out);
     }
-    const std::uint64_t room = max_stored_bytes() - std::min<std::uint64_t>(max_stored_bytes(), stored_bytes_);
+    const std::uint64_t room = std::max<std::uint64_t>(max_stored_bytes(), stored_bytes_) - stored_bytes_;
     const Bytes some = beside_snapshot ? bytes : bytes.substr(0, room);
     if (some.empty()) return 0;
     stored_is_part_ = false;
@@ -747,6 +787,7 @@ void ReplicaLink::tick(std::int64_t extra_s) {
         return go_idle(0);
     }
     if (!is_enabled_) return;
+    resume_if_limit_raised();
     if (state_ == State::idle) {
         if (now_us < retry_at_us() || !owner_.may_connect()) return;
         if (keeps_since_us_ == 0) log_notice("Connecting to MASTER {}:{}", primary_.host, primary_.port);
@@ -776,7 +817,10 @@ void ReplicaLink::tick(std::int64_t extra_s) {
     if (now_us - acked_us_ < period_us || !connected_) return;
     if (state_ == State::streaming) {
         if (now_us - streams_since_us_ > 60 * kSecond) full_failures_ = 0;
-        if (now_us - streams_since_us_ > 600 * kSecond) rejections_ = 0;
+        if (now_us - streams_since_us_ > 600 * kSecond) {
+            rejections_ = memory_stops_ = 0;
+            stores_little_ = false;
+        }
         return acknowledge();
     }
     if (state_ != State::receiving && state_ != State::loading) return;

@@ -18,6 +18,9 @@
 //      lost while it streamed is tried again at once, then every second.
 //   5. Data that arrives intact but is rejected (an unsupported type, a failing command) is likely to be rejected again,
 //      and each attempt forks the primary. One attempt follows as in 4; later ones wait 30 s, 1 min, ... 32 min.
+//   6. A replica whose data does not fit in memory disconnects, and keeps its position if it still has its data. It resumes
+//      when its limit is raised. Only a snapshot can show that the primary's data has shrunk, so it asks for one after
+//      30 s, 1 min, ... 32 min.
 //
 // Not here: sockets, files, the data.
 #pragma once
@@ -67,6 +70,8 @@ class ReplicaLink {
         // The settings to compare with the primary's (server/replication/settings_exchange.h). Empty: none.
         [[nodiscard]] virtual std::string profile_for_handshake() { return {}; }
         virtual void on_primary_profile(Bytes /*text*/, bool /*is_from_stream*/) {}
+        // How much more this server can allocate.
+        [[nodiscard]] virtual std::uint64_t free_memory_bytes() const { return UINT64_MAX; }
         // The snapshot as it comes. An error ends the synchronisation.
         virtual Status begin_storing() = 0;
         virtual Status store(Bytes bytes) = 0;
@@ -143,6 +148,10 @@ class ReplicaLink {
     void retry_in(std::int64_t us);
     // The operator has removed the cause of rejected data (invariant 5): reconnects at the next tick().
     void cancel_backoff();
+    // The primary's data does not fit (invariant 6). No command may be queued.
+    void stop_for_memory(Bytes why);
+    // The stream fits again.
+    void note_enough_memory() { exceeded_limit_bytes_.reset(); }
 
     // ---- What happened
 
@@ -199,6 +208,9 @@ class ReplicaLink {
     [[nodiscard]] std::uint64_t snapshot_total() const { return snapshot_total_; }  // 0: not known
     // The primary restarted without the data that this server still has (invariant 3).
     [[nodiscard]] bool keeps_data() const { return keeps_since_us_ != 0; }
+    // It has stopped because the primary's data did not fit, and so must not be promoted automatically.
+    [[nodiscard]] bool is_out_of_memory() const { return is_enabled_ && exceeded_limit_bytes_; }
+    [[nodiscard]] std::uint64_t open_transaction_bytes() const { return reader_.open_transaction_bytes(); }
     // Why the last try failed; empty: it did not.
     [[nodiscard]] const std::string& last_error() const { return last_error_; }
     // Run ids of our primary, and of the servers that it follows, as it said.
@@ -249,6 +261,7 @@ class ReplicaLink {
     void received_all();
     std::size_t apply(Bytes input, std::size_t most);
     void back_off();
+    void resume_if_limit_raised();
     void fail(Bytes why);
     void lose_stream(Bytes why);
     void begin_streaming(int db);
@@ -294,6 +307,10 @@ class ReplicaLink {
     std::int64_t keeps_since_us_ = 0;  // this server's data, which it lacks; 0: it does not
     int full_failures_ = 0;            // since the link last held for a minute
     int rejections_ = 0;               // since the link was last up for ten minutes (invariant 5)
+    int memory_stops_ = 0;             // likewise (invariant 6)
+    std::optional<std::uint64_t> exceeded_limit_bytes_;  // the `memory-limit` that the data did not fit in
+    bool wants_snapshot_ = false;                        // instead of a partial resync
+    bool stores_little_ = false;                         // the stored stream has taken memory that the data needed
     std::int64_t backoff_until_us_ = 0;
     std::int64_t streams_since_us_ = 0;
     std::uint64_t failed_commands_ = 0;

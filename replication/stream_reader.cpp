@@ -8,6 +8,7 @@
 
 #include "persistence/rdb/format.h"
 #include "protocol/base/number.h"
+#include "protocol/base/string_memory.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
@@ -44,7 +45,7 @@ void StreamReader::begin(int db) {
     parser_.reset();
     target_.reset();
     target_.select(db);
-    unit_.clear();
+    clear_and_free(unit_);
     in_unit_ = false;
     db_ = passed_db_ = db;
 }

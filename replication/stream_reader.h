@@ -79,6 +79,8 @@ class StreamReader {
     // The database that is selected behind all that was passed on.
     [[nodiscard]] int database() const { return passed_db_; }
     [[nodiscard]] std::uint64_t queued_bytes() const { return target_.queued_bytes(); }
+    // Of a transaction whose end has not arrived.
+    [[nodiscard]] std::uint64_t open_transaction_bytes() const { return unit_.size(); }
 
     struct Taken {
         std::size_t bytes = 0;   // of the front of the input

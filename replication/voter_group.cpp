@@ -383,6 +383,7 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
 // A voter with modified data is a candidate too: it fetches unmodified data, or yields.
 Candidacy VoterGroup::candidacy() const {
     if (!is_voter() || !file_.is_saved() || !disk_.can_lead() || !host_.may_lead()) return Candidacy::none;
+    if (link_status().is_out_of_memory) return Candidacy::none;
     if (host_.assigned_primary()) return Candidacy::by_cluster;
     return settings_.replication.priority > 0 ? Candidacy::automatic : Candidacy::none;
 }

@@ -292,6 +292,14 @@ void LogReader::keep_good_chain() {
     good_chain_ = chain_;
 }
 
+// The old buffer is freed between the copy and the read.
+std::uint64_t LogReader::refill_bytes() const {
+    const std::uint64_t left = end_ - at_;
+    if (left <= room_ / 2) return 0;
+    const std::uint64_t filled = std::min<std::uint64_t>(2 * room_, size_ - here());
+    return std::max(left, filled - std::min<std::uint64_t>(filled, end_));
+}
+
 void LogReader::refill() {
     if (bad_ != Found::command) return;
     hash_up_to_here();

@@ -69,6 +69,8 @@ class LogReader {
     [[nodiscard]] Found next(ArgumentList& words);
     // Reads on; views that next() gave are dead. After it, next() again: it reports an error.
     void refill();
+    // The memory that refill() will take. Above 0 only in a command that is larger than the buffer.
+    [[nodiscard]] std::uint64_t refill_bytes() const;
 
     [[nodiscard]] const Request& request() const { return parser_.request(); }
     // What lines so far said of the replication stream; of the files before this one, too, if handed in.

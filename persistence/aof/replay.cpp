@@ -150,6 +150,7 @@ Result<bool> Replay::read(std::uint64_t until) {
         }
         KEEL_TRY(apply());
         if (found == LogReader::Found::drained) {
+            KEEL_TRY(require_room(reader_->refill_bytes()));
             reader_->refill();
             continue;
         }
@@ -173,6 +174,10 @@ Status Replay::change_author() {
     return {};
 }
 
+Status Replay::require_room(std::uint64_t bytes) {
+    return load_room_ != nullptr ? load_room_->require(bytes) : Status{};
+}
+
 Status Replay::apply() {
     KEEL_TRY(apply_batch());
     words_.clear();
@@ -181,6 +186,9 @@ Status Replay::apply() {
 
 Status Replay::apply_batch() {
     if (!batch_.empty()) {
+        std::uint64_t bytes = 0;
+        for (const Request& request : batch_) bytes += request.raw.size();
+        KEEL_TRY(require_room(bytes));
         applier_.set_author(author_);
         const Applier::Outcome outcome = applier_.apply(words_, batch_);
         commands_ += outcome.applied;

@@ -30,6 +30,7 @@
 #include "datatypes/command/applier.h"
 #include "persistence/aof/folder.h"
 #include "persistence/aof/log_reader.h"
+#include "persistence/load_room.h"
 #include "protocol/base/clock.h"
 
 namespace keel::aof {
@@ -47,6 +48,8 @@ class Replay {
            const Clock& clock);
 
     void set_failure_handler(FailureHandler handler) { on_failure_ = std::move(handler); }
+    // The replay then fails before the buffer for a large command, or the copy of its arguments, exceeds the memory limit.
+    void set_load_room(LoadRoom& room) { load_room_ = &room; }
 
     // Goes on for about `budget` bytes of the log. True: all is loaded.
     [[nodiscard]] Result<bool> step(std::uint64_t budget);
@@ -76,6 +79,7 @@ class Replay {
     Status open_file();
     Result<bool> read(std::uint64_t until);
     Status change_author();
+    Status require_room(std::uint64_t bytes);
     Status apply();
     Status apply_batch();
     Status apply_failed(std::size_t index, const Error& why);
@@ -89,6 +93,7 @@ class Replay {
     Applier& applier_;
     Preamble preamble_;
     FailureHandler on_failure_;
+    LoadRoom* load_room_ = nullptr;
     const Clock& clock_;
     std::vector<LogFile> files_;
     bool has_base_;

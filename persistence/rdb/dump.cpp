@@ -5,6 +5,7 @@
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "persistence/crc64.h"
+#include "persistence/load_room.h"
 #include "persistence/rdb/format.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_writer.h"
@@ -59,7 +60,11 @@ Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std:
     Reader in{payload.substr(0, payload.size() - kFooterBytes)};
     in.set_from_valkey(version >= kFirstValkey);
     KEEL_TRY(const std::uint8_t tag, in.byte());
-    KEEL_TRY(ValueRef value, load_value(static_cast<RdbTag>(tag), in, settings.encodings));
+    LoadRoom room{settings.memory};
+    in.set_load_room(room);
+    Result<ValueRef> loaded = load_value(static_cast<RdbTag>(tag), in, settings.encodings);
+    if (!loaded && room.has_refused()) return kNoRoomToLoad;
+    KEEL_TRY(ValueRef value, std::move(loaded));
     if (in.left() != 0) {
         if (value.payload != nullptr) LazyFree::free_now(value);
         return kBehindValue;

@@ -7,6 +7,7 @@
 
 #include "datatypes/encodings/lzf.h"
 #include "persistence/crc64.h"
+#include "persistence/load_room.h"
 #include "persistence/rdb/format.h"
 #include "protocol/base/number.h"
 
@@ -103,6 +104,9 @@ void Reader::make_room(std::size_t bytes) {
 // Makes the window hold that many bytes.
 Status Reader::fill(std::size_t bytes) {
     if (source_ == nullptr || bytes > left()) return kCutShort;
+    if (bytes > room_) {
+        KEEL_TRY(expect(bytes));
+    }
     make_room(bytes);
     while (window() < bytes) {
         const auto room = static_cast<std::size_t>(buffer_.get() + room_ - end_);
@@ -118,6 +122,11 @@ Status Reader::fill(std::size_t bytes) {
         beyond_ -= got;
     }
     return {};
+}
+
+Status Reader::check_room(std::uint64_t bytes) {
+    unchecked_bytes_ = 0;
+    return load_room_ != nullptr ? load_room_->require(bytes) : Status{};
 }
 
 Result<bool> Reader::at_end() {
@@ -142,6 +151,8 @@ Result<Bytes> Reader::raw(std::size_t bytes) {
 // ---- Words of the format ----
 
 Result<Reader::Head> Reader::head() {
+    constexpr std::uint64_t kBytesPerElement = 32;
+    KEEL_TRY(expect(kBytesPerElement));
     KEEL_TRY(need(1));
     const auto first = static_cast<std::uint8_t>(*at_);
     if (first < kLength14) [[likely]] {
@@ -169,12 +180,15 @@ Result<std::uint64_t> Reader::length() {
 
 Result<Bytes> Reader::take(std::uint64_t bytes) {
     if (bytes > left()) return kCutShort;
+    KEEL_TRY(need(static_cast<std::size_t>(bytes)));
+    KEEL_TRY(expect(bytes));  // the caller's copy
     return raw(static_cast<std::size_t>(bytes));
 }
 
 // A long string goes straight into its block.
 Result<BlockPtr> Reader::take_block(std::uint64_t bytes) {
     if (bytes > left()) return kCutShort;
+    KEEL_TRY(expect(bytes));
     BlockPtr block{Block::make(static_cast<std::size_t>(bytes))};
     block->size = bytes;
     char* to = block->data();
@@ -203,6 +217,7 @@ Result<Loader::Text> Reader::text(std::size_t most) {
     }
     if (head.encoded && head.value == kLzf) {
         KEEL_TRY(const LzfString text, read_lzf_string(*this));
+        KEEL_TRY(expect(text.size));
         if (text.size > most) return decompress_to_block(text);
         KEEL_TRY(const Bytes view, decompress_to_buffer(text, unfolded_, unfolded_room_, kRoom));
         return Text{view, nullptr};
@@ -228,6 +243,7 @@ Result<Bytes> Reader::encoded(std::uint64_t code) {
 
 Result<Bytes> Reader::unfold() {
     KEEL_TRY(const LzfString text, read_lzf_string(*this));
+    KEEL_TRY(expect(text.size < unfolded_room_ ? text.size : 2 * text.size));  // with the caller's copy
     return decompress_to_buffer(text, unfolded_, unfolded_room_, kRoom);
 }
 

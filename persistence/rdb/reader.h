@@ -16,6 +16,10 @@
 
 #include "datatypes/core/serde.h"
 
+namespace keel {
+class LoadRoom;
+}
+
 namespace keel::rdb {
 
 // Gives bytes in their order: a file, a socket.
@@ -41,6 +45,8 @@ class Reader final : public Loader {
 
     void set_from_valkey(bool on) { from_valkey_ = on; }
     void set_checksum(bool on) { sums_ = on; }
+    // From now on, reading fails before the values that are built from it exceed the memory limit.
+    void set_load_room(LoadRoom& room) { load_room_ = &room; }
     [[nodiscard]] std::uint64_t offset() const { return end_offset_ - window(); }
     // Of all bytes so far. Not from memory.
     [[nodiscard]] std::uint64_t checksum();
@@ -51,6 +57,7 @@ class Reader final : public Loader {
 
   private:
     static constexpr std::size_t kRoom = 256 * 1024;
+    static constexpr std::uint64_t kMaxUncheckedBytes = kRoom / 8;
     // What the first byte of a string or a length says.
     struct Head {
         std::uint64_t value;
@@ -60,6 +67,12 @@ class Reader final : public Loader {
     Result<Head> head();
     Status need(std::size_t bytes) { return window() >= bytes ? Status{} : fill(bytes); }
     Status fill(std::size_t bytes);
+    // About so many bytes will be allocated next.
+    Status expect(std::uint64_t bytes) {
+        unchecked_bytes_ += bytes;
+        return unchecked_bytes_ < kMaxUncheckedBytes ? Status{} : check_room(bytes);
+    }
+    Status check_room(std::uint64_t bytes);
     void make_room(std::size_t bytes);
     void add_to_checksum();
     Result<Bytes> encoded(std::uint64_t code);
@@ -68,6 +81,8 @@ class Reader final : public Loader {
     Result<BlockPtr> take_block(std::uint64_t bytes);
 
     ByteSource* source_ = nullptr;
+    LoadRoom* load_room_ = nullptr;
+    std::uint64_t unchecked_bytes_ = 0;
     std::unique_ptr<char[]> buffer_;
     std::size_t room_ = 0;
     const char* at_ = nullptr;

@@ -110,8 +110,9 @@ void ClusterNode::look_at_settings() {
                                .port = port(settings.announce_port, network.port),
                                .tls_port = port(settings.announce_tls_port, tls.port),
                                .bus_port = port(settings.announce_bus_port, bus_port_)};
-    rules_.configure_self(at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
-                          settings.replica_no_failover || data().bypasses_voters || data().lacks_settings);
+    rules_.configure_self(
+        at, settings.announce_ip, settings.announce_hostname, settings.announce_nodename,
+        settings.replica_no_failover || data().bypasses_voters || data().lacks_settings || data().is_out_of_memory);
     rules_.set_client_addresses(settings.announce_client_ipv4, settings.announce_client_ipv6,
                                 deps_.settings.process.availability_zone);
 }
@@ -245,6 +246,7 @@ cluster::DataState ClusterNode::data() const {
             .link_down_us = link.down_since_us(),
             .is_voter = voters.active(),
             .lacks_settings = !deps_.settings_exchange.may_be_promoted(),
+            .is_out_of_memory = link.is_out_of_memory(),
             .is_migrating_keys = deps_.migrations.is_transferring(),
             .is_migrating_slots = !deps_.ledger.records().empty(),
             .bypasses_voters = voters.is_outside_primary_group(),

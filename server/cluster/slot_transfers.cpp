@@ -13,6 +13,7 @@
 #include "persistence/configured_source.h"
 #include "persistence/rdb/format.h"
 #include "protocol/base/check.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/cluster/dependencies.h"
@@ -178,7 +179,13 @@ std::uint64_t SlotTransfers::buffer_bytes() const {
 // ---- The target's data
 
 Status SlotTransfers::check_memory(std::uint64_t bytes) const {
-    if (deps_.settings.memory.max_bytes == 0) return {};
+    const Memory& memory = deps_.settings.memory;
+    // Then `memory-limit` is the only bound, whatever ceiling the guard has set.
+    if (const std::uint64_t free = allocatable_bytes(); memory.wanted_max.bytes == 0 && bytes > free) {
+        return Error{fmt::format("OOM The target has {} bytes free below memory-limit{}. Raise it or move fewer slots",
+                                 free, bytes > 1 ? fmt::format(", and the slots need about {}", bytes) : "")};
+    }
+    if (memory.max_bytes == 0) return {};
     const bool may_evict = deps_.evictor.may_evict();
     const cold::Store* const tier = deps_.keyspace.cold_store;
     const std::uint64_t free = deps_.evictor.free_bytes() + (tier != nullptr ? tier->spare_bytes() : 0);

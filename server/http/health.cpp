@@ -331,6 +331,11 @@ void check_encryption(const FileEncryption::Report& report, Problems& out) {
 }
 
 void check_primary_link(const repl::ReplicaLink& link, Problems& out) {
+    if (link.is_out_of_memory())
+        out.push_back(
+            {"replica_out_of_memory", kCritical,
+             "This replica has stopped replicating, because the primary's data does not fit in its memory.",
+             "The log has the sizes. Raise its memory limit, or delete keys on the primary and repeat REPLICAOF."});
     if (!link.up())
         out.push_back({"primary_link_down", kCritical,
                        fmt::format("This replica is not synchronized with its primary {}:{}. {}", link.primary().host,
@@ -417,7 +422,7 @@ bool is_ready(const Server& server) {
     if (server.loading.active() || server.shutdown.is_waiting()) return false;
     if (server.sentinel) return true;
     const repl::Node& node = server.replicator.node();
-    if (server.replicator.follows() && !node.link().up()) return false;
+    if (server.replicator.follows() && (!node.link().up() || node.link().is_out_of_memory())) return false;
     if (!node.voters().active()) return true;
     const Bytes state = node.voters().state();
     if (state != "degraded") return state == "ready";  // a replica outside the list of a complete group is a spare

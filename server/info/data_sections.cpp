@@ -152,8 +152,9 @@ void write_link(const Server& server, MetricSink& out) {
         out.field("master_link_retry_in_seconds", wait_us / 1'000'000);
     }
     out.field("master_commands_failed", link.failed_commands());
+    out.field("replica_out_of_memory", link.is_out_of_memory() ? 1 : 0);
     const bool is_candidate = node.voters().is_failover_candidate() && server.settings_exchange.may_be_promoted() &&
-                              !server.audit.refuses_until_repair("slaveof");
+                              !server.audit.refuses_until_repair("slaveof") && !link.is_out_of_memory();
     out.field("slave_priority", is_candidate ? settings.priority : 0);
     out.field("slave_read_only", settings.read_only ? 1 : 0);
     out.field("replica_announced", settings.announced ? 1 : 0);

@@ -331,7 +331,8 @@ void OutgoingLink::send(std::string bytes) {
 
 void OutgoingLink::want_more() {
     if (socket_->in.size() < socket_->most_received) return;
-    socket_->most_received = 2 * socket_->in.size();
+    constexpr std::size_t kMaxStepBytes = std::size_t{1} << 20;  // the owner may have to stop at its memory limit
+    socket_->most_received = socket_->in.size() + std::min(socket_->in.size(), kMaxStepBytes);
     socket_->read();
 }
 

@@ -14,6 +14,7 @@ class Blocking;
 class Confirmations;
 class SnapshotSource;
 class KeyGate;
+class MemoryLimit;
 class Migrations;
 struct ReplayDependencies;
 class Replicator;
@@ -43,6 +44,7 @@ struct ReplicationDependencies : CoreServices {
     Verification& verification;
     SettingsExchange& settings_exchange;
     const std::string& run_id;
+    const MemoryLimit& memory_limit;
 };
 
 }  // namespace keel

@@ -8,6 +8,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
+#include "protocol/base/memory_use.h"
 #include "server/core/role.h"
 #include "server/observers/blocking.h"
 #include "server/observers/tracking.h"
@@ -98,6 +99,8 @@ void FullSync::announce_new_data() {
 
 bool FullSync::load_some() {
     constexpr std::int64_t kSliceUs = 1000;
+    // The old data has to make room first. The end of its freeing wakes the event loop.
+    if (deps_.keyspace.bytes_being_freed() > allocatable_bytes()) return false;
     const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
     while (loads_ && deps_.clock.steady_us() < until_us) {
         const Result<bool> done = deps_.snapshots.load_some();

@@ -6,6 +6,7 @@
 
 #include "protocol/base/number.h"
 #include "server/core/stream_share.h"
+#include "server/memory/limit.h"
 #include "server/metrics/stats.h"
 #include "server/net/dialer.h"
 #include "server/net/poller.h"
@@ -43,6 +44,8 @@ void PrimaryConnection::connect(const repl::Address& primary) {
     stats_.count_attempt();
     link_opened_ = false;
     link_bytes_ = 0;
+    no_room_since_us_.reset();
+    waits_for_memory_ = false;
     link_ = new_link(primary);
 }
 
@@ -75,6 +78,39 @@ bool PrimaryConnection::take_second() {
     return true;
 }
 
+// A failover may depend on what a lost primary has sent.
+bool PrimaryConnection::may_wait() const {
+    return link_ != nullptr && link_->state() != OutgoingLink::State::ended && hurries_until_us_ == 0;
+}
+
+// A large command or transaction is copied when it runs. Until it is complete, its buffer is copied as it grows.
+bool PrimaryConnection::has_room() {
+    const std::uint64_t received = link_ != nullptr ? link_->received().size() : 0;
+    return room_.fits((received > 2 * kLinkBytes ? received + kLinkBytes : 0) +
+                      2 * node_.link().open_transaction_bytes());
+}
+
+// Invariant 3. Returns whether the next part of the stream may be applied. It may close the link.
+bool PrimaryConnection::admit_stream() {
+    constexpr std::int64_t kPatienceUs = 2'000'000;  // the MemoryGuard closes clients after a second
+    repl::ReplicaLink& link = node_.link();
+    if (link.state() != repl::ReplicaLink::State::streaming) return true;
+    const bool is_draining = deps_.memory_limit.delays_writers() && may_wait();
+    waits_for_memory_ = is_draining || !has_room();
+    if (!waits_for_memory_) link.note_enough_memory();
+    if (!waits_for_memory_ || is_draining) {
+        no_room_since_us_.reset();
+        return !waits_for_memory_;
+    }
+    const std::int64_t now_us = deps_.clock.steady_us();
+    if (!no_room_since_us_) no_room_since_us_ = now_us;
+    if (may_wait() && now_us - *no_room_since_us_ < kPatienceUs) return false;
+    no_room_since_us_.reset();
+    applier_.apply_queued();
+    if (link.state() == repl::ReplicaLink::State::streaming) link.stop_for_memory(room_.explain().text());
+    return false;
+}
+
 // True: there is more at once.
 bool PrimaryConnection::take_received() {
     if (link_ == nullptr) return false;
@@ -89,7 +125,8 @@ bool PrimaryConnection::take_received() {
         node_.link().heard();
     }
     if (receiver_.is_full()) node_.link().heard();  // the disk is late, and not the primary
-    if (applier_.is_waiting() && link_->received().size() >= kLinkBytes) node_.link().heard();  // nothing more is read
+    const bool is_waiting = applier_.is_waiting() || waits_for_memory_;
+    if (is_waiting && link_->received().size() >= kLinkBytes) node_.link().heard();  // nothing more is read
     // A disk that fails must not fill the memory: the stream waits with the primary.
     if (deps_.append_log.refusal() != nullptr && deps_.append_log.memory_bytes() > kMaxUnwrittenBytes) return false;
     const auto is_held_up = [this] { return receiver_.is_full() || applier_.is_waiting(); };
@@ -99,6 +136,7 @@ bool PrimaryConnection::take_received() {
         const std::int64_t spent_us = now_us - started_us;
         const bool has_had_share = share >= kShareBytes || spent_us * 1000 >= kShareNs;
         if (has_had_share && spent_us >= stream_share_us(deps_.stats.loop.clients_us)) return true;
+        if (!admit_stream()) return link_ == nullptr;
         const std::size_t taken = node_.link().take(link_->received(), node_.link().up() ? step_bytes_ : kStepBytes);
         if (link_ == nullptr) break;
         if (taken == 0) {  // a command that is longer than what is there
@@ -149,6 +187,7 @@ void PrimaryConnection::drain() {
         before = link_->received_bytes();
         deps_.poller.poll_nested();
         while (link_ && !link_->received().empty()) {
+            if (node_.link().up() && !has_room()) return;  // the rest was not acknowledged
             const std::size_t taken = node_.link().take(link_->received(), kLinkBytes);
             if (taken == 0 || !link_) break;
             link_->consume(taken);
@@ -163,15 +202,16 @@ void PrimaryConnection::hurry() {
 
 bool PrimaryConnection::receive() {
     is_drained_ = false;
-    // A failover may depend on what a lost primary has sent.
     if (hurries_until_us_ != 0 && deps_.clock.steady_us() >= hurries_until_us_) hurries_until_us_ = 0;
-    applier_.allow_waiting(link_ != nullptr && link_->state() != OutgoingLink::State::ended && hurries_until_us_ == 0);
-    if (!applier_.is_waiting()) node_.link().take_stored(kShareBytes);
+    applier_.allow_waiting(may_wait());
+    if (node_.link().up() && node_.link().is_out_of_memory() && has_room()) node_.link().note_enough_memory();
+    if (node_.link().has_stored() && !applier_.is_waiting() && admit_stream()) node_.link().take_stored(kShareBytes);
     const bool more_on_second = take_second();
     const bool more_on_main = take_received();
     const bool more_queued = applier_.work();
     update_stats();
-    return more_queued || more_on_second || more_on_main || (node_.link().has_stored() && !applier_.is_waiting());
+    const bool more_stored = node_.link().has_stored() && !applier_.is_waiting() && !waits_for_memory_;
+    return more_queued || more_on_second || more_on_main || more_stored;
 }
 
 void PrimaryConnection::count_received(std::uint64_t bytes) {

@@ -8,12 +8,15 @@
 // Invariants:
 //   1. One event-loop iteration applies a bounded part of the stream; the rest stays in the socket.
 //   2. A closed link lives until the next iteration, because the state machine may still be reading its bytes.
+//   3. The stream waits in the socket while memory is short. If the data itself does not fit, the link stops.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "persistence/load_room.h"
 #include "replication/node.h"
 #include "server/net/outgoing_link.h"
 #include "server/replication/dependencies.h"
@@ -27,7 +30,7 @@ class PrimaryConnection {
   public:
     PrimaryConnection(const ReplicationDependencies& deps, repl::Node& node, const SnapshotReceiver& receiver,
                       StreamApplier& applier)
-        : deps_(deps), node_(node), receiver_(receiver), applier_(applier) {}
+        : deps_(deps), node_(node), receiver_(receiver), applier_(applier), room_(deps.settings.memory) {}
 
     void connect(const repl::Address& primary);
     void send(Bytes bytes) {
@@ -70,6 +73,9 @@ class PrimaryConnection {
     [[nodiscard]] std::unique_ptr<OutgoingLink> new_link(const repl::Address& primary);
     bool take_received();
     bool take_second();
+    [[nodiscard]] bool may_wait() const;
+    [[nodiscard]] bool has_room();
+    [[nodiscard]] bool admit_stream();
     void count_received(std::uint64_t bytes);
     void update_stats();
 
@@ -77,6 +83,9 @@ class PrimaryConnection {
     repl::Node& node_;
     const SnapshotReceiver& receiver_;
     StreamApplier& applier_;
+    LoadRoom room_;
+    std::optional<std::int64_t> no_room_since_us_;
+    bool waits_for_memory_ = false;
     std::unique_ptr<OutgoingLink> link_;
     std::unique_ptr<OutgoingLink> closed_link_;
     std::unique_ptr<OutgoingLink> second_;

@@ -12,6 +12,7 @@
 #include "datatypes/array/compatibility.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/posix_file_system.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/random.h"
 #include "replication/node.h"
 #include "server/audit/audit_log.h"
@@ -65,6 +66,7 @@ struct Replicator::Parts final : repl::Node::Host {
     void connect_second(const repl::Address& address) override { primary.connect_second(address); }
     void send_second(Bytes bytes) override { primary.send_second(bytes); }
     void disconnect_second() override { primary.disconnect_second(); }
+    [[nodiscard]] std::uint64_t free_memory_bytes() const override { return allocatable_bytes(); }
     Status begin_storing() override { return full_sync.receiver().begin(deps.settings.process.directory); }
     Status store(Bytes bytes) override { return full_sync.receiver().store(bytes); }
     void stop_storing() override { full_sync.receiver().discard(); }

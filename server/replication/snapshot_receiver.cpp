@@ -10,6 +10,7 @@
 #include "persistence/rdb/snapshot_file.h"
 #include "protocol/base/background.h"
 #include "protocol/base/check.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/string_memory.h"
 
 namespace keel {
@@ -17,7 +18,13 @@ namespace keel {
 namespace {
 constexpr std::size_t kWriteBytes = 1 << 20;
 constexpr std::size_t kMaxWaiting = 32 << 20;
+constexpr std::size_t kMinWaiting = 128 << 10;
 constexpr ErrorText kDamaged{"the snapshot that the primary sent is corrupt: its checksum does not match"};
+
+// For the disk. The old data may have filled the memory.
+std::uint64_t max_waiting_bytes() {
+    return std::clamp<std::uint64_t>(allocatable_bytes() / 4, kMinWaiting, kMaxWaiting);
+}
 }  // namespace
 
 // The file, as the background thread writes it. The last 8 bytes of a snapshot are the checksum of all before; 0 if it has
@@ -85,11 +92,11 @@ Status SnapshotReceiver::store(Bytes bytes) {
     KEEL_CHECK(file_ != nullptr);
     if (!file_->failed) return Error{file_->failed.error()};
     gathered_ += bytes;
-    if (gathered_.size() >= kWriteBytes) write_out();
+    if (gathered_.size() >= std::min<std::uint64_t>(kWriteBytes, max_waiting_bytes())) write_out();
     return {};
 }
 
-bool SnapshotReceiver::is_full() const { return file_ != nullptr && file_->waiting_bytes >= kMaxWaiting; }
+bool SnapshotReceiver::is_full() const { return file_ != nullptr && file_->waiting_bytes >= max_waiting_bytes(); }
 
 void SnapshotReceiver::finish(std::function<void(Status)> done) {
     KEEL_CHECK(file_ != nullptr);

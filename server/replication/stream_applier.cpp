@@ -11,6 +11,7 @@
 #include "datatypes/keyspace/keyspace.h"
 #include "persistence/rdb/format.h"
 #include "protocol/base/log.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/number.h"
 #include "replication/node.h"
 #include "server/core/executor.h"
@@ -165,6 +166,7 @@ bool StreamApplier::may_queue() const {
 bool StreamApplier::is_queue_full() const {
     constexpr std::uint64_t kDefaultLimitBytes = std::uint64_t{64} << 20;
     const std::uint64_t limit_bytes = deps_.settings.snapshot.buffer_limit_bytes;
+    if (!queue_.empty() && allocatable_bytes() == 0) return true;
     return queue_.memory_bytes() >= (limit_bytes != 0 ? limit_bytes : kDefaultLimitBytes);
 }
 

@@ -10,6 +10,7 @@
 #include "datatypes/search/saved_definitions.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
@@ -79,8 +80,9 @@ search::MemoryState SearchService::memory_state() const {
     // Eviction stops at the limit. Without a margin, a build would pause after each document.
     constexpr std::uint64_t kMarginBytes = std::uint64_t{128} * 1024;
     const Evictor& evictor = deps_.memory_limit.evictor();
-    if (!evictor.over_limit() || (deps_.role.is_replica && deps_.settings.replication.ignore_maxmemory))
-        return search::MemoryState::available;
+    if (deps_.role.is_replica && deps_.settings.replication.ignore_maxmemory)
+        return allocatable_bytes() == 0 ? search::MemoryState::exhausted : search::MemoryState::available;
+    if (!evictor.over_limit()) return search::MemoryState::available;
     if (has_eviction_failed_) return search::MemoryState::exhausted;
     return evictor.excess_bytes() < kMarginBytes ? search::MemoryState::available : search::MemoryState::being_freed;
 }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/site_service.h"
 
+#include "persistence/load_room.h"
+#include "protocol/base/log.h"
+#include "protocol/base/memory_use.h"
 #include "server/core/loading.h"
 #include "server/core/own_writes.h"
 #include "server/core/waiters.h"
@@ -11,6 +14,10 @@
 #include "server/storage/command_stream.h"
 
 namespace keel {
+
+namespace {
+constexpr std::int64_t kMemoryRetryUs = 100'000;
+}  // namespace
 
 SiteService::SiteService(sites::Dependencies deps)
     : Service(deps.services, Order::sites),
@@ -140,6 +147,7 @@ bool SiteService::work_on_site() {
             postpone_rewrite(now_us);
             configure_us_ = now_us + kConfigureIntervalUs;
         }
+        check_memory(now_us);
         has_changed = site_.may_write() && write_records(now_us);
         if (has_changed) deps_.waiters.check(WaitReason::sites);
         has_changed = links_->send(now_us, *spill_) || has_changed;
@@ -157,6 +165,16 @@ void SiteService::postpone_rewrite(std::int64_t now_us) {
         catch_up_began_us_ = now_us;
     else if (links_->is_catching_up() && now_us < catch_up_began_us_ + kMaxDelayUs)
         deps_.append_log.no_automatic_rewrite_until_us = now_us + kRenewalUs;
+}
+
+void SiteService::check_memory(std::int64_t now_us) {
+    constexpr std::uint64_t kSliceBytes = std::uint64_t{1} << 20;
+    if (now_us < memory_retry_us_) return;
+    LoadRoom room{deps_.settings.memory};
+    const bool fits = allocatable_bytes() != 0 || room.fits(kSliceBytes);
+    if (!fits && memory_retry_us_ == 0)
+        log_warning("Merges of other sites' writes wait, because {}", room.explain().text());
+    memory_retry_us_ = fits ? 0 : now_us + kMemoryRetryUs;
 }
 
 // Merges, expiry and the heartbeat.
@@ -180,12 +198,14 @@ bool SiteService::write_records(std::int64_t now_us) {
 }
 
 // Like clients' writes, merges wait while eviction or the tier frees memory. If nothing can be freed, they continue:
-// deletions and the expiry of shared keys depend on later records.
+// deletions and the expiry of shared keys depend on later records. Only `memory-limit` stops them altogether.
 std::int64_t SiteService::next_receive_us(std::int64_t now_us) const {
     constexpr std::uint64_t kMaxExcessBytes = std::uint64_t{1} << 20;  // clients keep a full cache just above the limit
     constexpr std::int64_t kMaxWaitUs = 1'000'000;
     constexpr std::int64_t kRetryUs = 1000;
     const std::int64_t next_us = links_->next_receive_us(now_us);
+    if (next_us <= now_us && deps_.memory_limit.delays_writers()) return now_us + kRetryUs;
+    if (memory_retry_us_ != 0) return std::max(next_us, now_us + kMemoryRetryUs);
     const Evictor& evictor = deps_.memory_limit.evictor();
     if (next_us > now_us || now_us >= received_us_ + kMaxWaitUs || !evictor.over_limit()) return next_us;
     const bool is_freeing = deps_.memory_limit.is_evicting() || evictor.waits_for_tier();

@@ -68,6 +68,7 @@ class SiteService final : public Service {
     [[nodiscard]] std::int64_t next_site_work_us(std::int64_t now_us) const;
     void end_links(Bytes cause);
     void postpone_rewrite(std::int64_t now_us);
+    void check_memory(std::int64_t now_us);
     bool write_records(std::int64_t now_us);
     [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
     void expire_keys(std::int64_t end_us);
@@ -91,6 +92,7 @@ class SiteService final : public Service {
     std::int64_t configure_us_ = 0;  // when the links are next compared with the settings
     std::int64_t catch_up_began_us_ = 0;
     std::int64_t received_us_ = 0;  // when the links were last read
+    std::int64_t memory_retry_us_ = 0;  // 0 unless merges wait at `memory-limit`
     std::int64_t expiry_retry_us_ = 0;
     std::int64_t slice_end_us_ = 0;
 };

@@ -145,15 +145,22 @@ Status AppendLog::load() {
 
 Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manifest& manifest) {
     const auto preamble = [this](ReadFile& file) { return deps_.snapshots.load_part(file); };
-    LogApplier applier{deps_.replay};
+    LoadRoom room = deps_.snapshots.make_load_room();
+    LogApplier applier{deps_.replay, &room};
     aof::Replay replay{folder, manifest, deps_.settings.aof.load_truncated, applier, preamble, deps_.clock};
+    replay.set_load_room(room);
     failed_commands_ = 0;
     replay.set_failure_handler([this](Bytes file, std::uint64_t offset, Bytes text) {
         if (++failed_commands_ <= kMaxLoggedFailures)
             log_warning("Skipped a command in the AOF {} at offset {}: {}", file, offset, text);
     });
     for (bool done = false; !done;) {
-        KEEL_TRY(done, replay.step(static_cast<std::uint64_t>(deps_.settings.snapshot.load_events_interval_bytes)));
+        auto stepped = replay.step(static_cast<std::uint64_t>(deps_.settings.snapshot.load_events_interval_bytes));
+        if (!stepped && room.has_refused()) {
+            return Error{fmt::format("Can't load the AOF in {}: {}", folder.path(),
+                                     room.explain(replay.loaded_bytes(), replay.total_bytes()).text())};
+        }
+        KEEL_TRY(done, std::move(stepped));
         KEEL_TRY(deps_.loading.go_on(replay.loaded_bytes()));
     }
     if (failed_commands_ > 0) {

@@ -15,6 +15,7 @@
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/search/migration/replay.h"
+#include "persistence/load_room.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/acl/users.h"
@@ -93,7 +94,7 @@ CommandApplier::CommandApplier(const ReplayDependencies& deps) : replay_(deps), 
     }
 }
 
-LogApplier::LogApplier(const ReplayDependencies& deps) : CommandApplier(deps) {
+LogApplier::LogApplier(const ReplayDependencies& deps, LoadRoom* room) : CommandApplier(deps), room_(room) {
     replay_.effects.set_heard(false);
     replay_.executor.begin_replay();
 }
@@ -275,8 +276,9 @@ Status LogApplier::run(Call& call) {
     if (replay_.keyspace.cold_store != nullptr) replay_.keyspace.cold_store->make_room_now();
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
-        return {};
+        return room_ != nullptr ? room_->require(0) : Status{};
     // The command is valid, so skipping it would lose a write.
+    if (session_.reply.last_error().starts_with(kNoRoomToLoad.text)) return Error{describe_failure(call)};
     if (session_.reply.last_error().starts_with("IOERR")) return Error{describe_failure(call)};
     // The data would have writes that the other sites never receive.
     if (is_named(call, "site|apply")) return Error{describe_failure(call)};

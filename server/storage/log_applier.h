@@ -23,6 +23,7 @@
 
 namespace keel {
 
+class LoadRoom;
 struct ReplayDependencies;
 
 class CommandApplier : public repl::StreamTarget {
@@ -76,7 +77,8 @@ class CommandApplier : public repl::StreamTarget {
 // Nobody is told what its commands did: no statistics, no events, no stream.
 class LogApplier final : public CommandApplier {
   public:
-    explicit LogApplier(const ReplayDependencies& deps);
+    // With `room`, the command that fills the memory limit ends the replay.
+    explicit LogApplier(const ReplayDependencies& deps, LoadRoom* room = nullptr);
     ~LogApplier() override;
 
     void set_author(Author author) override;
@@ -84,6 +86,7 @@ class LogApplier final : public CommandApplier {
   private:
     Status run(Call& call) override;
 
+    LoadRoom* room_;
     bool limits_peer_rules_to_geo_ = false;
 };
 

@@ -11,8 +11,10 @@
 #include "conf/settings/snapshot.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/keyspace/lazy_free.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "persistence/snapshot_source.h"
+#include "protocol/base/background.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "replication/history.h"
@@ -73,6 +75,30 @@ std::uint64_t memory_told(const rdb::SnapshotLoader& loader) {
     return 0;
 }
 
+// SnapshotLoader::step(), with the sizes in the error if the data does not fit.
+Result<bool> load_step(rdb::SnapshotLoader& loader, rdb::Reader& reader, LoadRoom& room, std::uint64_t bytes) {
+    reader.set_load_room(room);
+    Result<bool> done = loader.step(bytes);
+    if (!done && room.has_refused()) return room.explain(reader.offset(), reader.offset() + reader.left());
+    return done;
+}
+
+// Checks the databases of a received snapshot, and adds up the memory of its keys.
+struct TrialWitness final : rdb::Witness {
+    explicit TrialWitness(int count) : databases(count) {}
+    Status on_key(const rdb::StoredKey& key) override {
+        bytes += key.name.size() + sizeof(Entry*);
+        if (const ValueRef* const value = key.value)
+            bytes += value->payload != nullptr ? type_ops(value->type).memory(*value)
+                     : value->is_integer()     ? 0
+                                               : value->text.size();
+        if (key.db < databases) return {};
+        return Error{fmt::format("it has a database {}, and `databases` allows {} here", key.db, databases)};
+    }
+    int databases;
+    std::uint64_t bytes = 0;  // a lower bound
+};
+
 }  // namespace
 
 Snapshots::Snapshots(const StorageDependencies& deps)
@@ -115,6 +141,12 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
 
 // ---- Loading ----
 
+LoadRoom Snapshots::make_load_room() const {
+    return LoadRoom{deps_.settings.memory, [this] {
+                        if (deps_.lazy_free.pending_objects() != 0) deps_.background.drain();
+                    }};
+}
+
 Status Snapshots::load() {
     if (!deps_.settings.aof.enabled) {
         KEEL_TRY(claim());
@@ -149,9 +181,11 @@ Status Snapshots::load_file(const std::string& file, bool replace) {
     return {};
 }
 
-Status Snapshots::read_all(rdb::SnapshotLoader& loader, const rdb::Reader& reader) {
+Status Snapshots::read_all(rdb::SnapshotLoader& loader, rdb::Reader& reader) {
+    LoadRoom room = make_load_room();
     for (bool done = false; !done;) {
-        KEEL_TRY(done, loader.step(static_cast<std::uint64_t>(deps_.settings.snapshot.load_events_interval_bytes)));
+        const auto step_bytes = static_cast<std::uint64_t>(deps_.settings.snapshot.load_events_interval_bytes);
+        KEEL_TRY(done, load_step(loader, reader, room, step_bytes));
         deps_.loading.note_memory(memory_told(loader));
         KEEL_TRY(deps_.loading.go_on(reader.offset()));
     }
@@ -205,9 +239,11 @@ Result<std::uint64_t> Snapshots::load_part(ReadFile& file) {
 
 struct Snapshots::GradualLoad {
     GradualLoad(rdb::FileSource from, Snapshots& owner, const rdb::LoadOptions& options)
-        : source(std::move(from)),
+        : room(owner.make_load_room()),
+          source(std::move(from)),
           reader(source, source.size()),
           loader(reader, owner.deps_.keyspace, owner.deps_.settings, options) {}
+    LoadRoom room;
     rdb::FileSource source;
     rdb::Reader reader;
     rdb::SnapshotLoader loader;
@@ -237,15 +273,10 @@ Status Snapshots::begin_loading(const std::string& received) {
 }
 
 Status Snapshots::try_received(const std::string& received) {
-    struct Databases final : rdb::Witness {
-        explicit Databases(int count) : there(count) {}
-        Status on_key(const rdb::StoredKey& key) override {
-            if (key.db < there) return {};
-            return Error{fmt::format("it has a database {}, and `databases` allows {} here", key.db, there)};
-        }
-        int there;
-    };
-    Databases witness{deps_.keyspace.count()};
+    constexpr std::uint64_t kTrialBytes = std::uint64_t{2} << 20;
+    LoadRoom room{deps_.settings.memory};
+    room.grant(kTrialBytes);  // the old data may have filled the limit
+    TrialWitness witness{deps_.keyspace.count()};
     KEEL_TRY(rdb::FileSource source, rdb::FileSource::open(files_, received));
     rdb::Reader reader{source, source.size()};
     const auto& settings = deps_.settings.snapshot;
@@ -255,16 +286,22 @@ Status Snapshots::try_received(const std::string& received) {
                                {.check_sum = false,  // it was, when it was received
                                 .any_version = settings.version_check == Snapshot::VersionCheck::relaxed,
                                 .witness = &witness}};
-    for (bool done = false; !done;) {
-        KEEL_TRY(done, loader.step(1 << 20));
-    }
+    Result<bool> done = false;
+    while (done && !*done) done = load_step(loader, reader, room, 1 << 20);
+    if (!done && !room.has_refused()) return done.error();
+    // A tier can move any share of the values out of memory.
+    const std::uint64_t needed = (deps_.keyspace.cold_store != nullptr ? 0 : witness.bytes) + room.wanted_bytes();
+    if (deps_.settings.memory.limit_bytes != 0 && needed > room.line_bytes()) return room.explain_need(needed);
+    if (!done)
+        log_warning(
+            "The primary's snapshot has a value that does not fit beside the old data, so it is loaded untried");
     return {};
 }
 
 Result<bool> Snapshots::load_some() {
     constexpr std::uint64_t kStepBytes = 128 * 1024;  // about a millisecond
     deps_.keyspace.set_now(deps_.clock.wall_ms());
-    Result<bool> done = load_->loader.step(kStepBytes);
+    Result<bool> done = load_step(load_->loader, load_->reader, load_->room, kStepBytes);
     deps_.loading.note_loaded(load_->reader.offset());
     if (done && !*done) return done;
     if (done) note_loaded(load_->loader);
@@ -294,6 +331,7 @@ Status Snapshots::reload(bool save_first, bool flush, bool merge) {
     if (flush) deps_.keyspace.clear_with_parts(false);
     Status loaded = load_file(path(), merge);
     if (loaded) note_own_snapshot(path());
+    if (!loaded && flush) set_unread();  // the next save has only a part of that file
     if (deps_.keyspace.shared.any() && (!loaded || !save_first)) {
         log_warning("Discarding the site state of the snapshot, which may not match the data. The keys are now local");
         deps_.keyspace.shared.state->clear();

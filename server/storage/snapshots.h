@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 
+#include "persistence/load_room.h"
 #include "persistence/rdb/snapshot_loader.h"
 #include "persistence/snapshot.h"
 #include "server/script/library_part.h"
@@ -38,6 +39,8 @@ class Snapshots final {
     // The data came from the AOF, and not from the snapshot that lies there.
     void set_unread() { guard_.set_unread(path()); }
 
+    // For one load. It waits for lazy freeing before it refuses.
+    [[nodiscard]] LoadRoom make_load_room() const;
     // Reads dir/dbfilename, if it is there, into the keyspace. The error is one sentence: file, offset, key, reason.
     Status load();
     // Reads the snapshot that a log's base begins with, keys that are due too: what the log says of them comes after.
@@ -99,7 +102,7 @@ class Snapshots final {
     struct GradualLoad;
     void cancel_child();
     Status load_file(const std::string& path, bool replace);
-    Status read_all(rdb::SnapshotLoader& loader, const rdb::Reader& reader);
+    Status read_all(rdb::SnapshotLoader& loader, rdb::Reader& reader);
     void note_loaded(const rdb::SnapshotLoader& loader);
     Status start_child();
     void save_after_flush();

@@ -2,6 +2,7 @@
 #include "datatypes/search/index/catalog.h"
 
 #include "protocol/base/check.h"
+#include "protocol/base/memory_use.h"
 
 namespace keel::search {
 
@@ -63,7 +64,9 @@ Catalog::Totals Catalog::totals() const {
 
 MemoryState Catalog::memory_for(const Index& index) const {
     const MemoryState state = index.is_scanning() ? memory_state() : MemoryState::available;
-    return state == MemoryState::exhausted && index.is_scan_replayed_ ? MemoryState::available : state;
+    // A build that was loaded or replicated may exceed maxmemory, but not the memory of the process.
+    const bool may_exceed = index.is_scan_replayed_ && allocatable_bytes() != 0;
+    return state == MemoryState::exhausted && may_exceed ? MemoryState::available : state;
 }
 
 // The margin lets writers of a full cache continue during a short query, which freezes its index.

@@ -94,6 +94,9 @@ inline constexpr Metric kOnAReplica[] = {
     describe("Commands from the primary that failed here. See [Rejected "
              "data](../guides/replication.md#rejected-data)"),
     counter("master_commands_failed", "keel_master_commands_failed_total"),
+    describe("1 if this replica has stopped replicating because the primary's data does not fit in its "
+             "`memory-limit`. `slave_priority` is then 0"),
+    gauge("replica_out_of_memory", "keel_replica_out_of_memory"),
     describe("1 while a snapshot is being received or loaded"),
     gauge_of_link("master_sync_in_progress", "redis_master_sync_in_progress"),
     describe("Progress of the transfer. Only during a full resync"),

@@ -1,0 +1,361 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Data that a server cannot decline, and that exceeds its memory-limit: files, payloads, and what other servers send.
+
+Most limited servers run in a real cgroup, where the kernel would kill them."""
+import hashlib
+import os
+import random
+import re
+import shutil
+import signal
+
+import pytest
+
+import clusters
+import metrics_port
+import sentinels
+import slot_migrations
+from group import call, linked, primary, replica_of, replication, syncs, together
+from keel import SANITIZED, keel_only, plain_only, wait_for
+from levels import PATIENT, wait_until_ready
+from resp import Error
+from site_harness import PREFIX, SiteGroup
+from surroundings import MemoryLimit
+
+pytestmark = [keel_only, plain_only]
+
+MB = 1 << 20
+LIMIT_MB = 64
+LIMITED = {"memory-limit": "%dmb" % LIMIT_MB}
+VALUE_BYTES = 16_000
+AOF = {"appendonly": "yes", "auto-aof-rewrite-percentage": 0}
+REFUSAL = r"the data does not fit in memory-limit \(64\.00M, .*(?:needs at least|needs an estimated) ([\d.]+)M\. Raise"
+
+
+def limited():
+    """The settings and surroundings of a server with LIMIT_MB. A sanitizer's own memory would not fit in the cgroup."""
+    return (LIMITED, []) if SANITIZED else ({}, [MemoryLimit(megabytes=LIMIT_MB)])
+
+
+def start_limited(start, config, **more):
+    settings, surroundings = limited()
+    return start({**settings, **config}, surroundings=surroundings, **more)
+
+
+def fill(server, megabytes, prefix="key:", first=0):
+    """Writes incompressible strings, and returns their names."""
+    filler = random.randbytes(VALUE_BYTES)
+    names = ["%s%d" % (prefix, first + i) for i in range(megabytes * MB // VALUE_BYTES)]
+    with server.client() as c:
+        for at in range(0, len(names), 32):
+            assert set(c.pipeline(("SET", name, filler) for name in names[at:at + 32])) == {"OK"}
+    return names
+
+
+def one_string(server, megabytes):
+    assert call(server, "SET", "huge", random.randbytes(megabytes * MB)) == "OK"
+
+
+def one_compressible_string(server, megabytes):
+    assert call(server, "SET", "huge", b"x" * (megabytes * MB)) == "OK"
+
+
+def one_list(server, megabytes):
+    with server.client() as c:
+        for _ in range(megabytes):
+            c("RPUSH", "huge", *[b"x" * 4000] * 256)
+
+
+def short_commands(server, megabytes):
+    with server.client() as c:
+        c.pipeline(("SETRANGE", i, MB - 100, "x") for i in range(megabytes))
+
+
+def indexed_hashes(server, megabytes):
+    """The keys take a third of it."""
+    with server.client() as c:
+        for i in range(megabytes * MB // 3 // 12_000):
+            c("HSET", "doc:%d" % i, "v", random.randbytes(6000).hex())
+        for name in ("a", "b"):
+            assert c("FT.CREATE", name, "SCHEMA", "v", "TAG", "SORTABLE") == "OK"
+
+
+def data_files(server):
+    """The digest of each snapshot and AOF file."""
+    found = {}
+    for folder, _, names in os.walk(server.dir):
+        for name in names:
+            if name.endswith((".rdb", ".aof", ".manifest")):
+                with open(os.path.join(folder, name), "rb") as file:
+                    found[name] = hashlib.sha1(file.read()).hexdigest()
+    return found
+
+
+def on_files_of(start, source, config):
+    """A limited server that has not been started, with a copy of the files of `source`."""
+    if "appendonly" not in config:
+        assert call(source, "SAVE") == "OK"
+    server = start_limited(start, config)
+    for one in (source, server):
+        one.kill()
+        assert one.wait_exit(60) == 0
+    for name in {"dump.rdb", "appendonlydir"} & set(source.files()):
+        if name == "dump.rdb":
+            shutil.copy(source.file(name), server.file(name))
+        else:
+            shutil.rmtree(server.file(name))
+            shutil.copytree(source.file(name), server.file(name))
+    return server
+
+
+def start_and_load(server):
+    server.start(ready="loading")
+    wait_for(lambda: call(server, "PING") == "PONG", 120, 0.05)
+
+
+# ---- Files and payloads
+
+@pytest.mark.parametrize("config, write", [
+    ({}, fill), ({}, one_string), ({}, one_compressible_string), ({}, one_list), ({}, indexed_hashes),
+    (AOF, fill), (AOF, one_string), (AOF, short_commands),
+], ids=lambda value: getattr(value, "__name__", "aof" if value else "rdb"))
+def test_a_file_that_does_not_fit_stops_the_start(start, config, write):
+    source = start(config)
+    write(source, 90)
+    server = on_files_of(start, source, config)
+    before = data_files(server)
+    server.start(ready=False)
+    assert server.wait_exit(120) == 1, server.log()
+    needed = re.search(REFUSAL, server.stderr())
+    assert needed and 58 <= float(needed[1]) < 200, server.stderr()
+    assert data_files(server) == before
+
+
+@pytest.mark.parametrize("config", [{}, AOF], ids=["rdb", "aof"])
+def test_a_file_above_maxmemory_loads(start, config):
+    source = start(config)
+    names = fill(source, 42)
+    server = on_files_of(start, source, {**config, "maxmemory": "16mb"})
+    start_and_load(server)
+    assert call(server, "DBSIZE") == len(names)
+
+
+def test_an_aof_whose_deleted_data_is_freed_lazily_loads(start):
+    source = start(AOF)
+    for _ in range(3):
+        call(source, "FLUSHALL", "ASYNC")
+        names = fill(source, 36)
+    server = on_files_of(start, source, AOF)
+    start_and_load(server)
+    assert call(server, "DBSIZE") == len(names)
+
+
+def test_the_tier_loads_more_than_the_limit(start):
+    source = start()
+    names = fill(source, 90)
+    server = on_files_of(start, source, {"tier-mode": "disk", "tier-max-size": "256mb", "maxmemory": "24mb"})
+    start_and_load(server)
+    assert call(server, "DBSIZE") == len(names)
+
+
+def test_debug_reload_of_a_file_that_does_not_fit_fails(start):
+    source = start()
+    fill(source, 90)
+    assert call(source, "SAVE") == "OK"
+    server = start_limited(start, {})
+    shutil.copy(source.file("dump.rdb"), server.file("dump.rdb"))
+    assert isinstance(call(server, "DEBUG", "RELOAD", "NOSAVE"), Error)
+    server.wait_log(REFUSAL)
+
+
+@pytest.mark.parametrize("write", [one_compressible_string, one_list])
+def test_a_payload_that_does_not_fit_is_refused(start, write):
+    source = start(AOF)
+    write(source, 90)
+    payload = call(source, "DUMP", "huge")
+    server = start_limited(start, {})
+    assert call(server, "RESTORE", "huge", 0, payload).code == "OOM"
+    assert call(server, "SET", "small", 1) == "OK"
+
+
+def test_a_payload_that_does_not_fit_is_not_skipped_in_the_aof(start):
+    donor = start()
+    one_compressible_string(donor, 90)
+    source = start(AOF)
+    assert call(source, "RESTORE", "huge", 0, call(donor, "DUMP", "huge")) == "OK"
+    server = on_files_of(start, source, AOF)
+    server.start(ready=False)
+    assert server.wait_exit(120) == 1 and "does not fit in memory-limit" in server.stderr()
+
+
+def test_an_index_that_is_built_after_the_load_stops_at_the_limit(start):
+    source = start(AOF)
+    indexed_hashes(source, 90)
+    keys = call(source, "DBSIZE")
+    server = on_files_of(start, source, AOF)
+    start_and_load(server)
+    assert call(server, "FT.SEARCH", "b", "@v:{a}").code == "OOM"
+    assert call(server, "DBSIZE") == keys
+
+
+def test_the_spare_buffers_of_an_aof_do_not_delay_writers_forever(start):
+    server = start({**AOF, **LIMITED})
+    filler = random.randbytes(VALUE_BYTES)
+    with server.client() as c:
+        for first in range(0, 6400, 64):
+            replies = c.pipeline(("SET", first + i, filler) for i in range(64))
+        assert replies[-1].code == "OOM"
+
+
+# ---- Replicas
+
+def is_stopped(replica):
+    state = replication(replica)
+    return state["replica_out_of_memory"] == "1" and int(state.get("master_link_retry_in_seconds", 0)) > 5
+
+
+def wait_until_stopped(replica):
+    wait_for(lambda: is_stopped(replica), 120, 0.05, "a replica that is out of memory")
+    assert re.search(REFUSAL, replication(replica)["master_link_error"])
+    assert replication(replica)["slave_priority"] == "0"
+
+
+def limited_replica(start, server, config=None):
+    return start_limited(start, {"replicaof": "127.0.0.1 %d" % server.port, **(config or {})})
+
+
+def retry(replica, server):
+    assert call(replica, "REPLICAOF", "127.0.0.1", server.port).startswith("OK")
+
+
+def one_transaction(server, megabytes):
+    with server.client() as c:
+        c("MULTI")
+        for i in range(megabytes * 16):
+            c("SET", i, b"x" * 64_000)
+        c("EXEC")
+
+
+@pytest.mark.parametrize("write", [fill, one_string, one_transaction])
+@pytest.mark.parametrize("config", [{}, AOF], ids=["plain", "aof"])
+def test_a_replica_stops_and_recovers_after_the_primary_has_shrunk(start, write, config):
+    first = primary(start)
+    replica = limited_replica(start, first, metrics_port.monitored(config))
+    linked(replica)
+    write(first, 90)
+    wait_until_stopped(replica)
+    assert "replica_out_of_memory" in metrics_port.problems(replica) and not metrics_port.is_ready(replica)
+    replica.wait_log("out of memory and has stopped replicating")
+
+    call(first, "FLUSHALL")
+    fill(first, 36, "new:")
+    retry(replica, first)
+    together(first, replica, seconds=120)
+    assert replication(replica)["replica_out_of_memory"] == "0" and metrics_port.is_ready(replica)
+
+
+def test_a_stopped_replica_keeps_its_data_if_a_snapshot_does_not_fit_either(start):
+    first = primary(start)
+    replica = limited_replica(start, first)
+    linked(replica)
+    fill(first, 90)
+    wait_until_stopped(replica)
+    keys = call(replica, "DBSIZE")
+    retry(replica, first)
+    replica.wait_log("full resynchronization in 60 s", 120)
+    assert call(replica, "DBSIZE") == keys > 2500 and syncs(first)[0] == 2
+
+
+def test_a_replica_resumes_when_its_limit_is_raised(start):
+    first = primary(start, {"repl-backlog-size": "100mb"})
+    replica = replica_of(start, first, LIMITED)
+    linked(replica)
+    fill(first, 70)
+    wait_until_stopped(replica)
+    assert call(replica, "CONFIG", "SET", "memory-limit", "200mb") == "OK"
+    together(first, replica, seconds=120)
+    assert syncs(first) == (1, 1) and replication(replica)["slave_priority"] == "100"
+
+
+@pytest.mark.parametrize("mode", ["disabled", "swapdb"])
+def test_a_first_snapshot_that_does_not_fit_leaves_no_partial_data(start, mode):
+    first = primary(start)
+    fill(first, 90)
+    replica = limited_replica(start, first, {"repl-diskless-load": mode})
+    wait_until_stopped(replica)
+    assert call(replica, "DBSIZE") == 0 and syncs(first)[0] == 1
+
+
+def test_a_full_resync_needs_no_room_for_two_datasets_or_the_stream(start):
+    first = primary(start)
+    fill(first, 38)
+    replica = limited_replica(start, first, {"key-load-delay": 500})
+    together(first, replica, seconds=120)
+    second = primary(start)
+    fill(second, 38, "other:")
+    retry(replica, second)
+    wait_for(lambda: replica.info("persistence")["loading"] == "1", 120)
+    for _ in range(2):
+        fill(second, 38, "other:")
+    together(second, replica, seconds=120)
+    assert "out of memory" not in replica.log()
+
+
+def test_sentinel_does_not_promote_a_stopped_replica(start):
+    first = primary(start)
+    replica = replica_of(start, first, LIMITED)
+    linked(replica)
+    sentinel = sentinels.start_sentinel(start, "keel", sentinels.address_of(first), quorum=1)
+    sentinels.acquainted([sentinel], replicas=1)
+    fill(first, 70)
+    wait_until_stopped(replica)
+    first.kill(signal.SIGKILL)
+    sentinel.wait_log("no-good-slave", 60)
+    assert replication(replica)["role"] == "slave"
+
+
+def test_a_stopped_voter_votes_but_does_not_lead(start):
+    config = {**PATIENT, "consistency-voters": 3}
+    first = start(config)
+    healthy, small = replica_of(start, first, config), replica_of(start, first, {**config, **LIMITED})
+    wait_until_ready([first, healthy, small])
+    names = fill(first, 70)
+    wait_until_stopped(small)
+    assert call(first, "CONSISTENCY", "QUORUM", "SET", "confirmed", 1) == "OK"
+    first.kill(signal.SIGKILL)
+    wait_for(lambda: replication(healthy)["role"] == "master", 60)
+    assert call(small, "CONFIG", "SET", "memory-limit", "200mb") == "OK"
+    together(healthy, small, seconds=120)
+    assert call(small, "DBSIZE") == len(names) + 1
+
+
+def test_a_stopped_cluster_replica_does_not_fail_over(start):
+    primaries = [clusters.start_node(start) for _ in range(3)]
+    replica = clusters.start_node(start, config=LIMITED)
+    clusters.form(primaries, [replica])
+    linked(replica)
+    fill(primaries[0], 70, "{%s}" % clusters.key_in(clusters.ranges(3)[0]))
+    wait_until_stopped(replica)
+    clusters.stop(primaries[0])
+    replica.wait_log("the data of its primary does not fit in its `memory-limit`", 60)
+    assert replication(replica)["role"] == "slave"
+
+
+# ---- Other servers that send data
+
+def test_slots_that_do_not_fit_stay_with_the_source(start):
+    source, target = clusters.form([clusters.start_node(start), clusters.start_node(start, config=LIMITED)])
+    names = fill(source, 70, slot_migrations.TAG)
+    slot_migrations.begin(source, target)
+    assert "free below memory-limit" in slot_migrations.wait_state(source, "failed")["message"]
+    assert slot_migrations.stored(source) == len(names)
+
+
+def test_merges_wait_at_the_limit(start):
+    group = SiteGroup(start)
+    settings, surroundings = limited()
+    large, small = group.add(), group.add(config=settings, surroundings=surroundings)
+    group.form()
+    names = fill(large.servers[0], 90, PREFIX)
+    small.servers[0].wait_log("Merges of other sites' writes wait", 120)
+    assert small("DBSIZE") < len(names)
