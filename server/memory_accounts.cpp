@@ -213,6 +213,7 @@ void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
     const std::uint64_t pool = restrictions.pool_bytes;
     server_.keyspace.pool.size_bytes = pool;
     server_.tracking.set_max_bytes(restrictions.gives_back ? pool / 32 : pool / 4);
+    server_.scripting->scripts.set_max_evaluated_bytes(pool / 32);
     server_.clients.set_pool(pool, restrictions.pauses_output);
     // The next iteration resumes a replication stream that has waited.
     if (server_.memory_limit.delays_writers() && !restrictions.delays_writers) server_.poller.post([] {});

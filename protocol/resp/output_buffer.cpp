@@ -135,6 +135,7 @@ void OutputBuffer::append_shared(const SharedChunk& shared) {
     // A single short one is shared, so that thousands of subscribers hold no chunk each for it; where others wait
     // already, bytes side by side cost less than a chunk, and a piece of the write, for each.
     if (bytes.size() <= kCopyShared && tail_ != nullptr) return append(bytes);
+    if (tail_ != nullptr && overflows(sizeof(Chunk))) return;  // a script may publish without end
     append_block(*shared.block_, bytes.size());
 }
 

@@ -56,7 +56,7 @@ EvalScripts::EvalScripts(Runner& runner, bool unsafe_functions)
 
 // A new interpreter: nothing of the old scripts is left.
 std::shared_ptr<void> EvalScripts::flush() {
-    source_bytes_ = 0;
+    source_bytes_ = evaluated_bytes_ = 0;
     return std::make_shared<Contents>(Contents{std::exchange(vm_, open_vm(runner_, unsafe_functions_)),
                                                std::exchange(by_sha_, {}), std::exchange(by_source_, {}),
                                                std::exchange(recent_, {})});
@@ -70,6 +70,7 @@ Result<EvalScripts::Script*> EvalScripts::get(Bytes source, bool stays) {
     if (stays && script.recent) {
         recent_.erase(*script.recent);
         script.recent.reset();
+        evaluated_bytes_ -= source.size();
     }
     use(script);
     return &script;
@@ -93,7 +94,9 @@ Result<EvalScripts::Script*> EvalScripts::add(Bytes source, std::uint64_t hash, 
     if (!stays) {
         recent_.push_back(script);
         script->recent = std::prev(recent_.end());
-        if (recent_.size() > kMostEvaluated) drop_oldest();
+        evaluated_bytes_ += source.size();
+        while (recent_.size() > kMostEvaluated || (recent_.size() > 1 && evaluated_bytes_ > max_evaluated_bytes_))
+            drop_oldest();
     }
     return script;
 }
@@ -108,6 +111,7 @@ void EvalScripts::drop_oldest() {
     recent_.pop_front();
     vm_->release(script->handle);
     source_bytes_ -= script->source.size();
+    evaluated_bytes_ -= script->source.size();
     if (const auto at = by_source_.find(hash_bytes(script->source)); at != by_source_.end() && at->second == script)
         by_source_.erase(at);
     by_sha_.erase(*parse_sha(script->name));

@@ -7,8 +7,8 @@
 //     recent_     scripts that came with EVAL, the one used last at the end
 //
 // Always true:
-//   1. Of scripts that came with EVAL at most kMostEvaluated are kept: those used longest ago go. What SCRIPT LOAD
-//      brought stays until SCRIPT FLUSH.
+//   1. Of scripts that came with EVAL at most kMostEvaluated are kept, and fewer if their sources exceed
+//      set_max_evaluated_bytes(): those used longest ago go. What SCRIPT LOAD brought stays until SCRIPT FLUSH.
 //   2. A script's address stays while it is kept.
 #pragma once
 
@@ -63,6 +63,8 @@ class EvalScripts {
     void reset_evicted() { evicted_ = 0; }
     [[nodiscard]] std::size_t source_bytes() const { return source_bytes_; }
     [[nodiscard]] std::size_t vm_bytes() const { return vm_->bytes(); }
+    // From the next new script on, which is kept whatever its size.
+    void set_max_evaluated_bytes(std::uint64_t bytes) { max_evaluated_bytes_ = bytes; }
     void collect_garbage() { vm_->collect_if_grown(); }
 
   private:
@@ -90,6 +92,8 @@ class EvalScripts {
     BySource by_source_;
     std::list<Script*> recent_;
     std::size_t source_bytes_ = 0;
+    std::size_t evaluated_bytes_ = 0;  // the part of source_bytes_ that is in recent_
+    std::uint64_t max_evaluated_bytes_ = UINT64_MAX;
 };
 
 }  // namespace keel::script

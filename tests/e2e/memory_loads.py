@@ -243,7 +243,7 @@ def huge_mget(target):
 
 
 def add_large_values(target):
-    value = bytes(target.limit_bytes // 10)
+    value = random.randbytes(target.limit_bytes // 10)
     write(target.client(), [("HSET", TAG + "large hash", "field", value), ("SET", TAG + "large string", value)], 1)
 
 
@@ -333,6 +333,31 @@ def subscriptions(target):
         run_through(client, encode("SUBSCRIBE", *(b"%0100d" % i for i in range(first, first + 1000))))
 
 
+def long_names(first, count=1000):
+    return (b"%s%0500d" % (TAG.encode(), number) for number in range(first, first + count))
+
+
+@load()
+def watched_keys(target):
+    client = target.client()
+    for first in range(0, 200_000, 1000):
+        run_through(client, encode("WATCH", *long_names(first)))
+
+
+@load()
+def blocked_on_many_keys(target):
+    for number, client in enumerate(target.clients(200)):
+        offer([client], encode("BLPOP", *long_names(number * 1000), 0))
+
+
+@load()
+def tracking_of_prefixes(target):
+    for number, client in enumerate(target.clients(100)):
+        prefixes = (b"%d:%s" % (number, name * 20) for name in long_names(0, 90))
+        with contextlib.suppress(*DISCONNECTED):
+            client("CLIENT", "TRACKING", "ON", "BCAST", *(word for prefix in prefixes for word in ("PREFIX", prefix)))
+
+
 def allow_many_descriptors(_):
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 16_384), hard))
@@ -357,6 +382,31 @@ def script_garbage(target):
     kept = "local t, s = {}, string.rep('x', 10000) for i = 1, ARGV[1] do t[i] = s .. i end return #t"
     assert isinstance(client("EVAL_RO", kept, 0, count), Error)
     client("EVAL_RO", "local t, s = nil, string.rep('x', 10000) for i = 1, ARGV[1] do t = s .. i end", 0, count)
+
+
+@load()
+def many_scripts(target):
+    for command, keys in (("EVAL_RO",), (0,)), (("SCRIPT", "LOAD"), ()):
+        client = target.client()
+        for number in range(400):
+            client(*command, "return #'%0300000d'" % number, *keys)
+
+
+@load(finishes=True)
+def script_that_publishes(target):
+    """No client can be closed between two of its messages."""
+    for number, subscriber in enumerate(target.clients(20)):
+        subscriber("SSUBSCRIBE", "%s%d" % (TAG, number))
+    script = "for i = 1, ARGV[1] do redis.call('SPUBLISH', KEYS[1] .. i % 20, ARGV[2]) end"
+    target.client()("EVAL", script, 1, TAG, target.limit_bytes // len(VALUE), VALUE)
+
+
+@load(writes=True, finishes=True)
+def prompt_uploads(target):
+    def upload(number, client):
+        write(client, [("SET", cache_key(number), bytes(2 * MB), *TTL)] * 3, 1)
+    with ThreadPoolExecutor(40) as threads:
+        list(threads.map(upload, range(40), target.clients(40)))
 
 
 @load(writes=True, finishes=True)
@@ -555,7 +605,7 @@ def fill_cache(target):
     """Until keys are evicted or moved to the tier. It then frees a little for the bystander's key."""
     c = target.client()
     write(c, [("SET", HOT, VALUE)])
-    maxmemory = int(info_of(c, "memory")["maxmemory"])
+    maxmemory = int(info_of(c, "memory")["maxmemory"]) or target.limit_bytes
     count = 0
     while count < maxmemory // len(VALUE) and stat(c, "evicted_keys") == 0:
         write(c, (("SET", cache_key(number), VALUE, *TTL) for number in range(count, count + 200)))

@@ -41,6 +41,8 @@ def all_cases():
     for name, load in LOADS.items():
         for deployment in load.deployments:
             yield deployment, [name], *(THREE_QUARTERS if deployment == "single" else AUTOMATIC)
+        if load.writes and "single" in load.deployments:
+            yield "single", [name], 192, "0"
     for seed in range(ROUNDS):
         for deployment in GENERAL:
             yield combination(seed, deployment, LOADS)
