@@ -19,7 +19,7 @@ constexpr int kKeysOfSmallExcess = 16;
 Room MemoryLimit::ask() {
     if (delays_writers_) return Room::coming;
     if (!evictor_.over_limit()) [[likely]]
-        return closing_holes_() ? Room::coming : Room::enough;
+        return awaits_indexes_ || closing_holes_() ? Room::coming : Room::enough;
     if (evictor_.waits_for_background()) {
         note(Room::coming);
         return Room::coming;
@@ -35,7 +35,7 @@ Room MemoryLimit::ask() {
     spent_us_ += std::max<std::int64_t>(clock_.steady_us() - started_us, 1);
     if (room_ == Room::none) room_ = room;
     note(room);
-    return room;
+    return room == Room::enough && awaits_indexes_ ? Room::coming : room;
 }
 
 bool MemoryLimit::work() {
@@ -43,7 +43,7 @@ bool MemoryLimit::work() {
     room_ = evictor_.make_room(evictor_.slice_us() / 4);
     note(room_);
     is_evicting_ = room_ == Room::coming && evictor_.may_evict() && !evictor_.waits_for_background();
-    if (delays_writers_ || (room_ == Room::enough && closing_holes_())) room_ = Room::coming;
+    if (delays_writers_ || (room_ == Room::enough && (awaits_indexes_ || closing_holes_()))) room_ = Room::coming;
     return is_evicting_;
 }
 

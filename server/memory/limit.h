@@ -46,7 +46,9 @@ class MemoryLimit {
 
     // While the pool is short, no command that takes memory finds room (memory_guard.h).
     void set_delays_writers(bool on) { delays_writers_ = on; }
-    [[nodiscard]] bool delays_writers() const { return delays_writers_; }
+    // While the backlog of the search indexes may not fit, a command that would find room waits for it.
+    void set_awaits_indexes(bool on) { awaits_indexes_ = on; }
+    [[nodiscard]] bool delays_writers() const { return delays_writers_ || awaits_indexes_; }
 
     // The end of a turn: evicts for a slice if memory is above the limit. True: there is more to do at once.
     bool work();
@@ -79,6 +81,7 @@ class MemoryLimit {
     std::int64_t spent_us_ = 0;  // by commands of this turn
     Room room_ = Room::enough;   // as it was last seen
     bool delays_writers_ = false;
+    bool awaits_indexes_ = false;
     bool is_evicting_ = false;  // the result of the last work()
     std::optional<std::int64_t> exceeded_since_us_;
     std::int64_t exceeded_us_ = 0;  // of stretches that have ended

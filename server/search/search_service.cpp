@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/search/search_service.h"
 
+#include "conf/settings/memory.h"
 #include "conf/settings/observation.h"
 #include "conf/settings/replication.h"
 #include "datatypes/command/context.h"
@@ -38,6 +39,7 @@ SearchService::SearchService(Dependencies deps)
       pacer_(deps_.clock, deps_.settings.debug.slice_delay_us) {
     set_enabled(false);
     catalog_->on_create = [this] { set_enabled(true); };
+    catalog_->on_backlog = [this] { pace_writers(); };
     catalog_->memory_state = [this] { return memory_state(); };
     catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
     catalog_->cursors.watch_reply = [](const Context& cx) {
@@ -52,7 +54,7 @@ void SearchService::join_cluster(const ClusterDependencies& deps, FanoutService&
     sync_ = std::make_unique<DefinitionSync>(deps, fanout, *shared_);
 }
 
-std::uint64_t SearchService::data_bytes() const { return catalog_->totals().memory_bytes; }
+std::uint64_t SearchService::data_bytes() const { return catalog_->data_bytes(); }
 std::uint64_t SearchService::pool_bytes() const { return catalog_->uncounted_bytes(); }
 std::size_t SearchService::unsupported_count() const { return catalog_->unsupported().all().size(); }
 void SearchService::reset_counters() { catalog_->counters = {}; }
@@ -87,6 +89,14 @@ search::MemoryState SearchService::memory_state() const {
     return evictor.excess_bytes() < kMarginBytes ? search::MemoryState::available : search::MemoryState::being_freed;
 }
 
+// A replica's writes come from its primary, and never wait here.
+void SearchService::pace_writers() {
+    const std::uint64_t maxmemory = deps_.settings.memory.max_bytes;
+    const bool is_long = maxmemory != 0 && catalog_->delays_writers(0, maxmemory);  // which saves counting the data
+    deps_.memory_limit.set_awaits_indexes(
+        is_long && catalog_->delays_writers(deps_.memory_limit.evictor().free_bytes(), maxmemory));
+}
+
 bool SearchService::work() {
     if (!catalog_->has_work() || deps_.loading.active()) return false;
     const Evictor& evictor = deps_.memory_limit.evictor();
@@ -117,7 +127,7 @@ std::int64_t SearchService::next_work_us(std::int64_t now_us) const {
 void SearchService::cron() {
     constexpr std::int64_t kIntervalUs = 500'000;
     constexpr std::int64_t kSliceUs = 1000;
-    if (catalog_->is_empty() && !catalog_->has_work() && pool_bytes() == 0) set_enabled(false);
+    set_enabled(!catalog_->is_empty() || catalog_->has_work() || pool_bytes() != 0);
     if (deps_.role.is_replica || deps_.loading.active()) primary_since_ms_ = deps_.keyspace.now();
     if (sync_ != nullptr) sync_->cron(deps_.own_writes.allows(OwnWrite::ordinary));
     if (catalog_->is_empty() || deps_.loading.active()) return;

@@ -44,7 +44,7 @@ class SearchService final : public Service {
     struct Dependencies : CoreServices {
         const Replicator& replicator;
         const Snapshots& snapshots;
-        const MemoryLimit& memory_limit;
+        MemoryLimit& memory_limit;
         std::function<void()> wake_queries;  // those that wait for an index
     };
 
@@ -58,7 +58,7 @@ class SearchService final : public Service {
     // For INFO search.
     void report(MetricSink& out) const;
 
-    // ---- Service. It is enabled while there are indexes.
+    // ---- Service. It is enabled while there are indexes or dictionaries.
 
     bool work() override;
     [[nodiscard]] std::int64_t next_work_us(std::int64_t now_us) const override;
@@ -69,6 +69,7 @@ class SearchService final : public Service {
 
   private:
     [[nodiscard]] search::MemoryState memory_state() const;
+    void pace_writers();
     void drop_if_idle(search::Index& index);
     void warn_of_replicas();
 

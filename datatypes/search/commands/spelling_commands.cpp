@@ -21,6 +21,7 @@ Status change_words(Context& cx) {
     std::int64_t changed = 0;
     for (const Bytes word : cx.args.rest()) changed += (catalog->dictionaries.*kChange)(cx.db(), name, word) ? 1 : 0;
     if (changed != 0) cx.effects.count(1);
+    if (!catalog->is_empty()) catalog->on_create();
     cx.reply().integer(changed);
     return {};
 }

@@ -187,7 +187,9 @@ void Catalog::count_bytes(Index& index) {
     const std::size_t garbage = index.garbage_bytes();
     update(garbage_bytes_, index.reported_garbage_, garbage);
     update(data_bytes_, index.reported_data_bytes_, std::max(index.memory(), garbage) - garbage);
+    const bool had_backlog = max_backlog_growth_ != 0;
     update(max_backlog_growth_, index.reported_growth_, index.max_backlog_growth());
+    if (had_backlog || max_backlog_growth_ != 0) on_backlog();
 }
 
 void Catalog::schedule(Index& index) {

@@ -67,8 +67,6 @@ class Catalog final : private KeyObserver {
     [[nodiscard]] std::size_t uncounted_bytes() const { return garbage_bytes_; }
     // What counts for maxmemory: the indexes without their garbage, the aliases and the dictionaries. It is cached.
     [[nodiscard]] std::size_t data_bytes() const { return data_bytes_ + dictionaries.memory(); }
-    // Whether any write has yet to reach its index.
-    [[nodiscard]] bool has_backlog() const { return max_backlog_growth_ != 0; }
     // Whether writes must wait, because the backlogs could exceed `maxmemory` by much. step() ends the wait.
     [[nodiscard]] bool delays_writers(std::uint64_t free_bytes, std::uint64_t maxmemory) const;
     // A scan that the AOF or the primary has started may exceed maxmemory, like an index in a snapshot.
@@ -87,7 +85,8 @@ class Catalog final : private KeyObserver {
     // Only between commands, and not while loading.
     Progress step();
 
-    std::function<void()> on_create = [] {};  // of an index, without which there is no work
+    std::function<void()> on_create = [] {};   // of an index or a dictionary, without which there is nothing to do
+    std::function<void()> on_backlog = [] {};  // delays_writers() may have changed
     std::function<MemoryState()> memory_state = [] { return MemoryState::available; };
     // Whether an atomic migration is importing the key's slot. Also on a replica, and while the AOF is loaded.
     std::function<bool(Bytes)> is_importing = [](Bytes /*key*/) { return false; };

@@ -24,12 +24,12 @@ constexpr std::size_t kLongBacklog = 1024;
 constexpr std::size_t kMaxIndexLoads = 32;
 constexpr std::size_t kBacklogBytesPerKey = 64;
 
-// With the structures of an index that has no documents.
+// With the structures of an index that has no documents. The constants were measured with jemalloc.
 std::size_t definition_bytes_of(const Definition& definition) {
-    constexpr std::size_t kIndexBytes = 5000;
-    constexpr std::size_t kFieldBytes = 300;
+    constexpr std::size_t kIndexBytes = 9750;
+    constexpr std::size_t kFieldBytes = 750;
     constexpr std::size_t kTagFieldBytes = 1000;
-    constexpr std::size_t kVectorFieldBytes = 2000;
+    constexpr std::size_t kVectorFieldBytes = 500;
     std::size_t bytes = kIndexBytes;
     for (const Field& field : definition.fields) {
         bytes += kFieldBytes + (field.type == FieldType::vector ? kVectorFieldBytes : 0);
