@@ -32,12 +32,11 @@ MemoryAccounts::MemoryAccounts(Server& server) : guard(*this, server.settings.me
 
 // ---- Data
 
-std::uint64_t MemoryAccounts::bytes_besides_keys() const {
-    return server_.facts.memory_at_start + server_.keyspace.ages.reuse.memory_bytes() + table_bytes_ +
-           server_.scripting->libraries.code_bytes() + server_.services.data_bytes();
+[[gnu::always_inline]] inline std::uint64_t MemoryAccounts::bytes_besides_keys() const {
+    return slow_bytes_ + server_.keyspace.ages.reuse.memory_bytes() + server_.services.data_bytes();
 }
 
-std::uint64_t MemoryAccounts::estimated_key_bytes() const {
+[[gnu::noinline]] std::uint64_t MemoryAccounts::estimated_key_bytes() const {
     return excess_over(used_memory(), named_pool_use().total() + bytes_besides_keys());
 }
 
@@ -53,6 +52,7 @@ std::uint64_t MemoryAccounts::data_bytes() const {
 void MemoryAccounts::measure_empty_server() {
     server_.facts.memory_at_start = used_memory();
     empty_script_bytes_ = server_.scripting->vm_bytes();
+    measure_tables();
 }
 
 // With many databases, only cron() measures them.
@@ -65,10 +65,10 @@ bool MemoryAccounts::have_tables_changed() const {
 
 void MemoryAccounts::measure_tables() {
     const Keyspace& keyspace = server_.keyspace;
-    table_bytes_ = 0;
+    slow_bytes_ = server_.facts.memory_at_start + server_.scripting->libraries.code_bytes();
     for (int i = 0; i < keyspace.count(); ++i) {
         const Database& db = keyspace.db(i);
-        if (db.size() != 0) table_bytes_ += excess_over(db.overhead_bytes(), charged_table_bytes(db));
+        if (db.size() != 0) slow_bytes_ += excess_over(db.overhead_bytes(), charged_table_bytes(db));
     }
     if (keyspace.accounts() != nullptr) measured_key_bytes_ = keyspace.accounts()->bytes();
 }

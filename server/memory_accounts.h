@@ -73,7 +73,8 @@ class MemoryAccounts final : public MemoryGuard::Host {
     FootprintSample sample_;
     Child child_;
     std::uint64_t socket_bytes_ = 0;
-    std::uint64_t table_bytes_ = 0;         // beyond the averages that keys are charged
+    // Of an empty server, the functions, and the tables beyond the averages that keys are charged.
+    std::uint64_t slow_bytes_ = 0;
     std::uint64_t measured_key_bytes_ = 0;  // Namespaces::bytes() when that was measured
     std::uint64_t empty_script_bytes_ = 0;  // which are part of the memory of an empty server
     std::int64_t next_machine_look_us_ = 0;

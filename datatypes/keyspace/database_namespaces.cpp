@@ -101,9 +101,13 @@ void DatabaseNamespaces::insert(Entry& entry, std::uint64_t hash) {
     charges_.open_new(space, entry);
 }
 
+// The tier and compaction do not pass the hook.
+[[gnu::noinline]] void DatabaseNamespaces::visit_early(std::uint64_t hash) { scan_->visit_early(hash); }
+
 void DatabaseNamespaces::open(const Entry& entry, std::uint64_t hash) {
-    if (scan_ != nullptr) scan_->visit_early(hash);  // the tier and compaction do not pass the hook
-    charges_.open(of(entry.key()), entry);
+    if (scan_ != nullptr) [[unlikely]]
+        visit_early(hash);
+    charges_.open(routes_.empty() ? default_ : of(entry.key()), entry);
 }
 
 void DatabaseNamespaces::replace(const Entry& old, Entry& fresh, std::uint64_t hash) {

@@ -24,6 +24,9 @@
 
 namespace keel {
 
+// A string inside its entry changes its size only in Database::put(), so the before-write hook need not open() it.
+[[nodiscard]] inline bool keeps_its_charge(const Entry& entry) { return entry.has_inline_text() || entry.is_integer(); }
+
 class DatabaseNamespaces final : private PointInTimeScan::Visitor {
   public:
     DatabaseNamespaces(OpenCharges& charges, LazyFree& lazy_free, ChargeTotals& totals, Ages& server_ages)
@@ -66,6 +69,7 @@ class DatabaseNamespaces final : private PointInTimeScan::Visitor {
     };
 
     void visit(std::span<const Entry* const> entries) override;
+    void visit_early(std::uint64_t hash);
     void finish_scan();
     template <typename F>
     void each(F&& visit);

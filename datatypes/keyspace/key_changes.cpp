@@ -31,19 +31,12 @@ void KeyChanges::add(KeyObserver& observer, KeyFilter filter) {
     KEEL_CHECK(records_.empty());
     has_costly_observer_ = has_costly_observer_ || filter.is_costly;
     observers_.push_back({&observer, std::move(filter)});
-    is_observed_ = true;
 }
 
 void KeyChanges::remove(const KeyObserver& observer) {
     std::erase_if(observers_, [&observer](const Registration& one) { return one.observer == &observer; });
     has_costly_observer_ =
         std::ranges::any_of(observers_, [](const Registration& one) { return one.filter.is_costly; });
-    set_charges(charges_);
-}
-
-void KeyChanges::set_charges(OpenCharges* charges) {
-    charges_ = charges;
-    is_observed_ = charges != nullptr || !observers_.empty();
 }
 
 bool KeyChanges::is_observed(const Database& db) const {
@@ -106,9 +99,13 @@ void KeyChanges::record_change(const Database& db, const Entry& entry, std::uint
 
 // ---- Reporting
 
-void KeyChanges::report(ChangeCause cause) {
+void KeyChanges::settle_charges() {
     needs_report_ = false;
     if (charges_ != nullptr) charges_->settle();
+}
+
+void KeyChanges::report(ChangeCause cause) {
+    settle_charges();
     const std::size_t count = records_.size();
     if (count == 0) return;
     for (const Record& record : records_) {

@@ -22,10 +22,12 @@ class OpenCharges;
 
 class KeyChanges {
   public:
-    [[nodiscard]] bool has_observers() const { return is_observed_; }
+    [[nodiscard]] bool has_observers() const { return !observers_.empty(); }
     [[nodiscard]] bool has_records() const { return needs_report_; }
     // Call it when a command or a slice ends. `cause` applies to the keys that have neither expired nor been evicted.
     void report(ChangeCause cause);
+    // The same without observers.
+    void settle_charges();
     // KeyFilter::is_costly
     [[nodiscard]] bool has_costly_observer() const { return has_costly_observer_; }
     void report_restore(const Database& db, const Entry& entry);
@@ -38,8 +40,8 @@ class KeyChanges {
     void remove(const KeyObserver& observer);
     [[nodiscard]] bool is_observed(const Database& db) const;
 
-    // The namespaces count as an observer, whose charges report() settles. Null: there are none.
-    void set_charges(OpenCharges* charges);
+    // report() settles them. Null: the keys are not counted.
+    void set_charges(OpenCharges* charges) { charges_ = charges; }
     void request_report() { needs_report_ = true; }
 
     void record_insertion(const Database& db, const Key& key);
@@ -70,7 +72,6 @@ class KeyChanges {
     Record* append(const Database& db, const Key& key);
     void report_record(const Record& record, ChangeCause cause) const;
 
-    bool is_observed_ = false;
     bool needs_report_ = false;
     bool has_costly_observer_ = false;
     OpenCharges* charges_ = nullptr;

@@ -222,6 +222,8 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
         adopt(entry, key.hash);
         return entry;
     }
+    if (accounts() != nullptr && keeps_its_charge(*existing)) [[unlikely]]
+        accounts()->open(*existing, key.hash);
     const bool other_value = existing->is_string() || existing->payload() != value.payload;
     const UnixMs members = other_value ? kNoDeadline : member_deadline(*existing);
     if (other_value) strike_members(existing);

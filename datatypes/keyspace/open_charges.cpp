@@ -35,6 +35,12 @@ void OpenCharges::append(const Record& record) {
 }
 
 void OpenCharges::open(Namespace& space, const Entry& entry) {
+    if (!records_.empty() || records_.capacity() == 0) return open_another(space, entry);
+    records_.push_back({&entry, &space, charge_of(entry)});
+    changes_.request_report();
+}
+
+[[gnu::noinline]] void OpenCharges::open_another(Namespace& space, const Entry& entry) {
     if (find(entry) == nullptr) append({&entry, &space, charge_of(entry)});
 }
 
@@ -54,14 +60,18 @@ std::uint64_t OpenCharges::close(const Entry& entry) {
     return record->charged;
 }
 
-void OpenCharges::settle() {
+[[gnu::noinline]] void OpenCharges::release_records() {
+    records_ = decltype(records_){};
+    index_ = decltype(index_){};
+}
+
+[[gnu::flatten]] void OpenCharges::settle() {
     for (const Record& record : records_) {
-        if (record.entry != nullptr) record.space->recharge(record.charged, charge_of(*record.entry));
+        const std::uint64_t charge = record.entry == nullptr ? record.charged : charge_of(*record.entry);
+        if (charge != record.charged) record.space->recharge(record.charged, charge);
     }
-    if (records_.size() > kUnindexedCharges) {
-        records_ = decltype(records_){};
-        index_ = decltype(index_){};
-    }
+    if (records_.size() > kUnindexedCharges) [[unlikely]]
+        release_records();
     records_.clear();
 }
 

@@ -43,6 +43,8 @@ class OpenCharges {
     };
 
     [[nodiscard]] Record* find(const Entry& entry);
+    void open_another(Namespace& space, const Entry& entry);
+    void release_records();
     void append(const Record& record);
 
     KeyChanges& changes_;

@@ -41,6 +41,8 @@ class WriteHooks {
     void before_remove(const Database& db, const Entry& entry, std::uint64_t hash) const;
 
   private:
+    void tell_of_modification(const Database& db, const Entry& entry, std::uint64_t hash) const;
+
     bool any_ = false;
     ReadViews* views_ = nullptr;
     KeyChanges* changes_ = nullptr;

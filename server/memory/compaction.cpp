@@ -40,9 +40,9 @@ bool Compaction::tight() const {
     return limit != 0 && data_bytes_() + holes() > limit + limit / 24;
 }
 
-std::uint64_t Compaction::lasting_holes() const {
+std::uint64_t Compaction::counted_holes() const {
     const std::uint64_t limit = settings_.max_bytes;
-    const std::uint64_t borne = std::max(limit / 24, 4 * kOneMegabyte);
+    const std::uint64_t borne = std::max(limit / 24, kBorneHoleBytes);
     if (left_holes_ <= borne) return 0;
     // Without enough keys to evict, commands would be refused below maxmemory.
     return std::min({left_holes_ - borne, limit / 8, evictable_bytes() / 2});

@@ -62,13 +62,16 @@ class Compaction {
     [[nodiscard]] bool tight() const;
     // Holes that a pass has left, as far as they count against maxmemory: no more than an eighth of it. malloc adds a page
     // to each large allocation, which is a fifth of a value of 20 kB.
-    [[nodiscard]] std::uint64_t lasting_holes() const;
+    [[nodiscard]] std::uint64_t lasting_holes() const { return left_holes_ <= kBorneHoleBytes ? 0 : counted_holes(); }
     // So many bytes of keys were evicted for others.
     void owe(std::uint64_t evicted_bytes);
     // There are holes that commands have still to wait for.
     [[nodiscard]] bool catching_up() const { return owed_us_ > 0 && running() && compactor_.may_move() && tight(); }
 
   private:
+    static constexpr std::uint64_t kBorneHoleBytes = std::uint64_t{4} << 20;
+
+    [[nodiscard]] std::uint64_t counted_holes() const;
     void measure();
     [[nodiscard]] std::uint64_t holes() const;
     // O(namespaces)

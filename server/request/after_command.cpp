@@ -22,10 +22,10 @@ namespace {
 
 }  // namespace
 
-// A feed has a namespace, which counts as an observer of the keys.
 bool AfterCommand::has_observers() const {
     return effects_.heard() || role_.is_replica || settings_.notifications.keyspace_events != 0 || blocking_->any() ||
-           watches_->any() || tracking_->any() || tracking_->key_count() != 0 || keyspace_->changes.has_observers();
+           watches_->any() || tracking_->any() || tracking_->key_count() != 0 || keyspace_->changes.has_observers() ||
+           feeds_ != nullptr;
 }
 
 bool AfterCommand::drain_all(const Call* call, int db) {

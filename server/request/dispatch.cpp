@@ -412,10 +412,12 @@ Ran Dispatcher::execute_simple(Session& session, Call& call) {
         suspend(session, call);
     } else {
         const std::uint64_t took_ns = record(session, call, before, session.db_index, 0);
-        if (is_observed_)
+        if (is_observed_) {
             publish(call, session.db_index);
-        else
+        } else {
             server_.after_command.drain_unobserved();
+            if (server_.keyspace.changes.has_records()) server_.keyspace.changes.settle_charges();
+        }
         advance_time(took_ns);
     }
     if (server_.stream.on()) server_.stream.end(session, session.bytes_out + before.output_bytes);

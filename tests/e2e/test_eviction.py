@@ -65,6 +65,7 @@ def test_no_more_keys_go_than_need_be(server, c):
         reader.pipeline([("GET", name) for name in names])
     c("CONFIG", "RESETSTAT")
     assert c("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory-eviction-tenacity", "100") == "OK"
+    assert c("CONFIG", "SET", "maxmemory", "1gb") == "OK"  # without one, keel only estimates its data
     assert c("CONFIG", "SET", "maxmemory", counted(c) - 40000) == "OK"
     assert 10 <= int(info_of(c)["evicted_keys"]) <= 100
     assert 200 <= c("DBSIZE") <= 290
