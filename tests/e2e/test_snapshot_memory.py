@@ -41,10 +41,10 @@ def count_original_values(c):
     return c("EVAL_RO", COUNT_ORIGINAL_VALUES, 0, KEYS, VALUE_BYTES)
 
 
-def start_nearly_full(start, method):
+def start_nearly_full(start, method, memory_limit="auto"):
     """Returns the server, its cgroup, and the bytes that are free in it."""
     cgroup = MemoryLimit(megabytes=2048)
-    server = start({"snapshot-method": method}, surroundings=[cgroup])
+    server = start({"snapshot-method": method, "memory-limit": memory_limit}, surroundings=[cgroup])
     filler = random.randbytes(VALUE_BYTES)
     with server.client() as c:
         for first in range(0, KEYS, BATCH):
@@ -53,6 +53,7 @@ def start_nearly_full(start, method):
         # Not the cgroup's usage alone: that may include reclaimable page cache.
         used = min(cgroup.used(), int(info_of(c, "memory")["used_memory_rss"]))
     cgroup.lower_to(used + used // 10)
+    wait_for(lambda: int(server.info("memory")["memory_limit"]) < 2048 << 20, what="the server to see the new limit")
     return server, cgroup, used // 10
 
 
@@ -78,14 +79,14 @@ def wait_for_end_of_save(server, cgroup):
 
 
 def test_a_forkless_save_succeeds_with_ten_percent_of_free_memory(start):
-    server, cgroup, free_bytes = start_nearly_full(start, "forkless")
+    server, cgroup, free_bytes = start_nearly_full(start, "auto")
     c = server.client()
     with bgsave_under_write_load(server, c):
         wait_for_end_of_save(server, cgroup)
     assert cgroup.killed() == 0
     info = info_of(c)
     assert (info["rdb_last_bgsave_status"], info["snapshot_last_method"]) == ("ok", "forkless")
-    assert int(info["snapshot_buffer_limit"]) == 64 << 20
+    assert int(info["snapshot_buffer_limit"]) < free_bytes / 2
     assert (KEYS - count_original_values(c)) * VALUE_BYTES > 2 * free_bytes, "the old values would have fitted into memory"
 
     server.kill()
@@ -95,8 +96,8 @@ def test_a_forkless_save_succeeds_with_ten_percent_of_free_memory(start):
         assert count_original_values(restored) == KEYS
 
 
-def test_a_forked_save_is_killed_with_ten_percent_of_free_memory(start):
-    server, cgroup, _ = start_nearly_full(start, "fork")
+def test_a_forked_save_is_killed_without_a_memory_limit(start):
+    server, cgroup, _ = start_nearly_full(start, "fork", memory_limit=0)
     server.expect_exit = True  # the OOM killer may choose the server instead of its child
     with bgsave_under_write_load(server, server.client()):
         wait_for_end_of_save(server, cgroup)

@@ -35,11 +35,12 @@ struct FakeParts {
     [[nodiscard]] static bool must_wait(Footprint& footprint) { return !footprint.written_keys().empty(); }
     [[nodiscard]] static bool prepare_keys(Footprint& footprint) { return !must_wait(footprint); }
     static void defer(Session& session, auto&&... /*why*/) { session.parked = Parked::deferred; }
-    // Evictor, Compaction, Reclaimer, Dispatcher
+    // Evictor, MemoryLimit, Compaction, Reclaimer, Dispatcher
     [[nodiscard]] bool over_limit() const { return is_on; }
     [[nodiscard]] static std::uint64_t excess_bytes() { return 0; }
     [[nodiscard]] static bool may_evict() { return false; }
     [[nodiscard]] static bool catching_up() { return false; }
+    [[nodiscard]] static bool delays_writers() { return false; }
     Room make_room(const Call* /*call*/) {
         ++calls;
         return Room::none;
@@ -86,7 +87,8 @@ struct FakeServer {
     Role role;
     bool loads_keys = false;
     FakeParts replicator, failover, loading, snapshots, append_log, audit, migrations, write_gate, waiters;
-    FakeParts evictor, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels, precomputations;
+    FakeParts evictor, memory_limit, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels;
+    FakeParts precomputations;
     FakeParts* namespace_limits = nullptr;
     bool shares_keys = false;
     FakeParts* sites = nullptr;
