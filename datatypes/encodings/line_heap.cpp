@@ -55,8 +55,12 @@ void* LineHeap::compact(void* p, unsigned lines) {
     };
     const std::uint32_t free_lines = chunk_of(p)->free_lines;
     if (free_lines < kLines / 8) return p;
-    void* fresh = allocate(lines);
-    if (chunk_of(fresh) == chunk_of(p) || chunk_of(fresh)->free_lines + lines > free_lines) {
+    // Among chunks that are mostly free, the best fit would scatter the lines, and so keep many of them in use.
+    const bool is_mostly_free = free_lines > kLines / 2;
+    if (is_mostly_free && (filling_ == nullptr || filling_->longest < lines)) filling_ = chunk_of(p);
+    if (chunk_of(p) == filling_) return p;
+    void* fresh = is_mostly_free ? take(filling_, lines) : allocate(lines);
+    if (!is_mostly_free && (chunk_of(fresh) == chunk_of(p) || chunk_of(fresh)->free_lines + lines > free_lines)) {
         free(fresh, lines);
         return p;
     }
@@ -69,7 +73,10 @@ void* LineHeap::allocate(unsigned lines) {
     KEEL_DCHECK(lines > 0 && lines <= kMaxLines);
     const SpinGuard guard{lock_, small_heap().shared()};
     const IdleMeter meter{*this};
-    Chunk* chunk = chunk_for(lines);
+    return take(chunk_for(lines), lines);
+}
+
+void* LineHeap::take(Chunk* chunk, unsigned lines) noexcept {
     const Fit fit = best_fit(*chunk, lines);
     if (chunk == empty_) empty_ = nullptr;
     chunk->set(fit.start, lines, false);
@@ -206,6 +213,7 @@ LineHeap::Chunk* LineHeap::add_chunk() {
 }
 
 void LineHeap::remove_chunk(Chunk* chunk) noexcept {
+    if (chunk == filling_) filling_ = nullptr;
     unlink(chunk);
     std::free(chunk);
     reserved_.store(bytes_reserved() - kChunkBytes, std::memory_order_relaxed);

@@ -92,6 +92,7 @@ class LineHeap {
         return chunk.longest < kBins ? chunk.longest : kBins - 1;
     }
     [[nodiscard]] Chunk* chunk_for(unsigned lines);
+    [[nodiscard]] void* take(Chunk* chunk, unsigned lines) noexcept;
     [[nodiscard]] Chunk* add_chunk();
     void remove_chunk(Chunk* chunk) noexcept;
     void link(Chunk* chunk) noexcept;
@@ -107,6 +108,7 @@ class LineHeap {
     std::uint64_t bins_in_use_ = 0;  // bit n: bins_[n] is not empty
     std::array<Chunk*, kBins> bins_{};
     Chunk* empty_ = nullptr;  // the one that is kept; it is in its bin all the same
+    Chunk* filling_ = nullptr;  // where compaction puts the lines of chunks that are mostly free
 };
 
 namespace detail {

@@ -141,8 +141,8 @@ def test_long_pending_lists_that_grew_in_turns_are_compacted(start):
         c("EVAL", "for i = 1, 3000 do redis.call('XADD', KEYS[1], i, 'f', 'v') end", 1, key)
         c("XGROUP", "CREATE", key, "group", 0)
     for _ in range(3000 // 20):
-        c("EVAL", "for _, key in ipairs(KEYS) do redis.call('XREADGROUP', 'GROUP', 'group', 'consumer', 'COUNT', 20, 'STREAMS', key, '>') end",
-          len(streams), *streams)
+        c("EVAL", "for _, key in ipairs(KEYS) do "
+          "redis.call('XREADGROUP', 'GROUP', 'group', 'consumer', 'COUNT', 20, 'STREAMS', key, '>') end", len(streams), *streams)
     goal = resident_goal(server, empty)
     before = c("DUMP", streams[0])
     run_all(c, deletions(len(streams)))

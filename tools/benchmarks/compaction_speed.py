@@ -48,7 +48,8 @@ def measure(binary: str, case: Case, megabytes: int, settings: Sequence[str]) ->
         for request in deletions(keys):
             node.do(*request)
         time.sleep(WAIT_S)
-        return before, resident_megabytes(node)
+        after = resident_megabytes(node)
+    return before, after
 
 
 def main(arguments: list[str]) -> int:

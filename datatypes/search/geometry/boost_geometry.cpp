@@ -23,6 +23,7 @@
 #include <cmath>
 #include <stdexcept>
 
+#include "datatypes/encodings/counting_allocator.h"
 #include "datatypes/search/geometry/box_tree.h"
 #include "protocol/base/check.h"
 
@@ -165,7 +166,11 @@ struct BoxTree::Tree {
     struct IsSame {
         bool operator()(const BoundingBox& a, const BoundingBox& b) const { return a == b; }
     };
-    bg::index::rtree<BoundingBox, bg::index::quadratic<16>, bg::index::indexable<BoundingBox>, IsSame> boxes;
+    using Allocator = CountingAllocator<BoundingBox>;
+
+    std::size_t bytes = 0;
+    bg::index::rtree<BoundingBox, bg::index::quadratic<16>, bg::index::indexable<BoundingBox>, IsSame, Allocator> boxes{
+        {}, {}, {}, Allocator{&bytes}};
 };
 
 BoxTree::BoxTree() : tree_(std::make_unique<Tree>()) {}
@@ -181,7 +186,7 @@ BoxTree::Cursor BoxTree::find_intersecting(const BoundingBox& box) const {
 }
 
 // A leaf is as large as an inner node, and about two thirds full.
-std::size_t BoxTree::memory() const { return tree_->boxes.size() * 3 * sizeof(BoundingBox); }
+std::size_t BoxTree::memory() const { return tree_->bytes; }
 
 void BoxTree::add(const BoundingBox& box) { tree_->boxes.insert(box); }
 

@@ -20,7 +20,6 @@ class BoxTree {
     ~BoxTree();
 
     [[nodiscard]] Cursor find_intersecting(const BoundingBox& box) const;
-    // An estimate.
     [[nodiscard]] std::size_t memory() const;
 
     void add(const BoundingBox& box);
