@@ -10,8 +10,8 @@
 #include "datatypes/extension/module_format.h"
 #include "datatypes/json/type.h"
 #include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/keyspace/load_room.h"
 #include "datatypes/timeseries/type.h"
-#include "persistence/load_room.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_stream.h"
@@ -239,7 +239,7 @@ Status DumpCommands::restore(Context& cx) {
     const Result<Restored> restored = load_payload(cx, payload, scratch);
     if (!restored) {
         log_verbose("RESTORE of {} refused: {}", user_data(quoted(key.text)), restored.error().text());
-        return restored.error().is(kNoRoomToLoad) ? kNoRoomToLoad : kBadFormat;
+        return restored.error().text().starts_with(kNoRoomToLoad.text) ? restored.error() : Error{kBadFormat};
     }
     const ValueRef& value = restored->value;
 

@@ -12,7 +12,7 @@
 #include "conf/settings/replication.h"
 #include "conf/settings/tls.h"
 #include "datatypes/command/release.h"
-#include "persistence/load_room.h"
+#include "datatypes/keyspace/load_room.h"
 #include "protocol/base/check.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"

@@ -9,6 +9,7 @@
 #include "conf/settings/process.h"
 #include "datatypes/cold/store.h"
 #include "datatypes/encodings/used_memory.h"
+#include "datatypes/keyspace/load_room.h"
 #include "datatypes/keyspace/namespaces.h"
 
 namespace keel {
@@ -65,6 +66,14 @@ ExceededLimit find_exceeded_limit(const Context& cx, const Growth& growth) {
                                                                        : ExceededLimit::none;
 }
 
+// A reservation stays untouched at first, and a script could ignore the error.
+Status check_replayed_growth(const Context& cx, const Growth& growth) {
+    if (growth.is_reservation || growth.is_moved || cx.caller->in_script || growth.bytes < allocatable_bytes())
+        return {};
+    LoadRoom room{cx.settings.memory};
+    return room.fits(growth.bytes) ? Status{} : Status{room.reply()};
+}
+
 }  // namespace
 
 bool has_room_for(const Context& cx, const Growth& growth) {
@@ -72,6 +81,7 @@ bool has_room_for(const Context& cx, const Growth& growth) {
 }
 
 Status check_large_growth(const Context& cx, const Growth& growth) {
+    if (cx.caller->is_obeyed || cx.args.logged()) return check_replayed_growth(cx, growth);
     switch (find_exceeded_limit(cx, growth)) {
         case ExceededLimit::none: return {};
         case ExceededLimit::of_server: return kGrowthOverMaxmemory;

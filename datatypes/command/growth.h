@@ -7,7 +7,8 @@
 //     end far beyond one of them, even after all possible evictions; not in a transaction or script, which must finish
 //     exceed what the process can allocate within `memory-limit`
 //
-// Invariant: a command from the primary or the AOF is never refused.
+// Invariant: a command from the primary or the AOF is refused only if the process would not survive it. That ends the
+// load, or the replica's link.
 #pragma once
 
 #include <cstdint>

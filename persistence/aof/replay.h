@@ -28,9 +28,9 @@
 #include <vector>
 
 #include "datatypes/command/applier.h"
+#include "datatypes/keyspace/load_room.h"
 #include "persistence/aof/folder.h"
 #include "persistence/aof/log_reader.h"
-#include "persistence/load_room.h"
 #include "protocol/base/clock.h"
 
 namespace keel::aof {

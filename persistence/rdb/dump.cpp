@@ -4,8 +4,8 @@
 #include "conf/settings/snapshot.h"
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/keyspace/load_room.h"
 #include "persistence/crc64.h"
-#include "persistence/load_room.h"
 #include "persistence/rdb/format.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_writer.h"
@@ -63,7 +63,7 @@ Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std:
     LoadRoom room{settings.memory};
     in.set_load_room(room);
     Result<ValueRef> loaded = load_value(static_cast<RdbTag>(tag), in, settings.encodings);
-    if (!loaded && room.has_refused()) return kNoRoomToLoad;
+    if (!loaded && room.has_refused()) return room.reply();
     KEEL_TRY(ValueRef value, std::move(loaded));
     if (in.left() != 0) {
         if (value.payload != nullptr) LazyFree::free_now(value);

@@ -19,7 +19,7 @@ namespace keel::rdb {
 [[nodiscard]] Status check_footer(Bytes payload, const SettingsView& settings, bool check_sum);
 
 // The value in a payload whose footer was checked; the payload of the value is the caller's, text views are good
-// as long as `scratch` (which may be anything before). The error is the reason, for the log, or kNoRoomToLoad.
+// as long as `scratch` (which may be anything before). The error is the reason, for the log, or LoadRoom::reply().
 [[nodiscard]] Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std::string& scratch);
 
 // A whole payload. `out` must be empty, and compute a checksum.

@@ -6,8 +6,8 @@
 #include <limits>
 
 #include "datatypes/encodings/lzf.h"
+#include "datatypes/keyspace/load_room.h"
 #include "persistence/crc64.h"
-#include "persistence/load_room.h"
 #include "persistence/rdb/format.h"
 #include "protocol/base/number.h"
 

@@ -6,6 +6,7 @@
 #include "conf/settings/memory.h"
 #include "protocol/base/glob.h"
 #include "server/commands/script_commands.h"
+#include "server/script/library_dump.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
 
@@ -164,6 +165,8 @@ Status FunctionCommands::restore(Context& cx) {
         else if (!cx.args.accept("APPEND"))
             return kRestorePolicy;
     }
+    if (LoadRoom room{cx.settings.memory}; !script::read_libraries(payload, &room) && room.has_refused())
+        return room.reply();
     KEEL_TRY(
         server_.scripting->restore_libraries(payload, mode, server_.lazy_free, cx.settings.memory.lazy_user_flush));
     cx.effects.count(1);

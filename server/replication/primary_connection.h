@@ -16,7 +16,7 @@
 #include <optional>
 #include <string>
 
-#include "persistence/load_room.h"
+#include "datatypes/keyspace/load_room.h"
 #include "replication/node.h"
 #include "server/net/outgoing_link.h"
 #include "server/replication/dependencies.h"

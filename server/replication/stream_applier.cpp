@@ -252,6 +252,7 @@ Status StreamApplier::run(Call& call) {
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
         return {};
+    if (free_memory_for_retry()) return run(call);
     return Error{describe_failure(call)};
 }
 

@@ -32,7 +32,7 @@ std::string dump_libraries(std::span<const Bytes> codes) {
     return std::string{out.bytes()};
 }
 
-Result<std::vector<std::string>> read_libraries(Bytes payload) {
+Result<std::vector<std::string>> read_libraries(Bytes payload, LoadRoom* room) {
     if (payload.size() < kFooterBytes) return errors::kDumpPayload;
     const char* footer = payload.data() + payload.size() - kFooterBytes;
     const unsigned version = load_le<std::uint16_t>(footer);
@@ -42,6 +42,7 @@ Result<std::vector<std::string>> read_libraries(Bytes payload) {
     if (!known || (check != 0 && check != crc64(payload.substr(0, payload.size() - 8)))) return errors::kDumpPayload;
     std::vector<std::string> codes;
     rdb::Reader in{payload.substr(0, payload.size() - kFooterBytes)};
+    if (room != nullptr) in.set_load_room(*room);
     while (in.left() != 0) {
         if (*in.byte() != kFunction2) return kNotFunction;
         const auto code = in.string();

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "datatypes/keyspace/load_room.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
 
@@ -16,6 +17,6 @@ namespace keel::script {
 
 [[nodiscard]] std::string dump_libraries(std::span<const Bytes> codes);
 // The codes in a payload; from a server of any version up to ours.
-[[nodiscard]] Result<std::vector<std::string>> read_libraries(Bytes payload);
+[[nodiscard]] Result<std::vector<std::string>> read_libraries(Bytes payload, LoadRoom* room = nullptr);
 
 }  // namespace keel::script

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/site_service.h"
 
-#include "persistence/load_room.h"
+#include "datatypes/keyspace/load_room.h"
 #include "protocol/base/log.h"
 #include "protocol/base/memory_use.h"
 #include "server/core/loading.h"

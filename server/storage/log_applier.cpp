@@ -14,8 +14,10 @@
 #include "datatypes/command/effects.h"
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/keyspace.h"
+#include "datatypes/keyspace/lazy_free.h"
+#include "datatypes/keyspace/load_room.h"
 #include "datatypes/search/migration/replay.h"
-#include "persistence/load_room.h"
+#include "protocol/base/background.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/acl/users.h"
@@ -248,6 +250,14 @@ std::string CommandApplier::describe_failure(const Call& call) const {
                        user_data(error.substr(std::min(code_bytes + 1, error.size()))));
 }
 
+bool CommandApplier::has_lacked_memory() const { return session_.reply.last_error().starts_with(kNoRoomToLoad.text); }
+
+bool CommandApplier::free_memory_for_retry() {
+    if (!has_lacked_memory() || replay_.lazy_free.pending_objects() == 0) return false;
+    replay_.background.drain();
+    return true;
+}
+
 Status CommandApplier::run_queue() {
     queueing_ = false;
     Status done;
@@ -277,8 +287,9 @@ Status LogApplier::run(Call& call) {
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
         return room_ != nullptr ? room_->require(0) : Status{};
+    if (free_memory_for_retry()) return run(call);
     // The command is valid, so skipping it would lose a write.
-    if (session_.reply.last_error().starts_with(kNoRoomToLoad.text)) return Error{describe_failure(call)};
+    if (has_lacked_memory()) return Error{describe_failure(call)};
     if (session_.reply.last_error().starts_with("IOERR")) return Error{describe_failure(call)};
     // The data would have writes that the other sites never receive.
     if (is_named(call, "site|apply")) return Error{describe_failure(call)};

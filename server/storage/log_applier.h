@@ -45,6 +45,10 @@ class CommandApplier : public repl::StreamTarget {
     virtual Status run(Call& call) = 0;
     // The command, its key and the error that it has just returned.
     [[nodiscard]] std::string describe_failure(const Call& call) const;
+    // Whether that error is LoadRoom::reply().
+    [[nodiscard]] bool has_lacked_memory() const;
+    // If so, waits for lazy freeing. Returns true if there was any, and the command should run again.
+    [[nodiscard]] bool free_memory_for_retry();
     void report_failure(const Call& call) { failures_.push_back({running_number_, describe_failure(call)}); }
 
     void resolve(Call& call) const;

@@ -290,7 +290,8 @@ Status Snapshots::try_received(const std::string& received) {
     while (done && !*done) done = load_step(loader, reader, room, 1 << 20);
     if (!done && !room.has_refused()) return done.error();
     // A tier can move any share of the values out of memory.
-    const std::uint64_t needed = (deps_.keyspace.cold_store != nullptr ? 0 : witness.bytes) + room.wanted_bytes();
+    const std::uint64_t needed =
+        (deps_.keyspace.cold_store != nullptr ? 0 : witness.bytes) + (done ? 0 : room.wanted_bytes());
     if (deps_.settings.memory.limit_bytes != 0 && needed > room.line_bytes()) return room.explain_need(needed);
     if (!done)
         log_warning(

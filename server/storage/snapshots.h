@@ -15,7 +15,7 @@
 #include <optional>
 #include <string>
 
-#include "persistence/load_room.h"
+#include "datatypes/keyspace/load_room.h"
 #include "persistence/rdb/snapshot_loader.h"
 #include "persistence/snapshot.h"
 #include "server/script/library_part.h"

@@ -8,6 +8,7 @@ import random
 import re
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -17,7 +18,7 @@ import sentinels
 import slot_migrations
 from group import call, linked, primary, replica_of, replication, syncs, together
 from keel import SANITIZED, keel_only, plain_only, wait_for
-from levels import PATIENT, wait_until_ready
+from levels import PATIENT, stalled_fsync, wait_until_ready
 from resp import Error
 from site_harness import PREFIX, SiteGroup
 from surroundings import MemoryLimit
@@ -71,6 +72,21 @@ def short_commands(server, megabytes):
         c.pipeline(("SETRANGE", i, MB - 100, "x") for i in range(megabytes))
 
 
+def one_short_command(server, megabytes):
+    assert call(server, "SETRANGE", "huge", megabytes * MB, "x") > 0
+
+
+def one_payload(server, megabytes):
+    """A RESTORE that is small on the wire. The commands that prepare it are not propagated."""
+    script = """
+        redis.set_repl(redis.REPL_NONE)
+        redis.call('SETRANGE', KEYS[1], ARGV[1], 'x')
+        local payload = redis.call('DUMP', KEYS[1])
+        redis.call('DEL', KEYS[1])
+        return payload"""
+    assert call(server, "RESTORE", "huge", 0, call(server, "EVAL", script, 1, "huge", megabytes * MB)) == "OK"
+
+
 def indexed_hashes(server, megabytes):
     """The keys take a third of it."""
     with server.client() as c:
@@ -117,7 +133,7 @@ def start_and_load(server):
 
 @pytest.mark.parametrize("config, write", [
     ({}, fill), ({}, one_string), ({}, one_compressible_string), ({}, one_list), ({}, indexed_hashes),
-    (AOF, fill), (AOF, one_string), (AOF, short_commands),
+    (AOF, fill), (AOF, one_string), (AOF, short_commands), (AOF, one_short_command), (AOF, one_payload),
 ], ids=lambda value: getattr(value, "__name__", "aof" if value else "rdb"))
 def test_a_file_that_does_not_fit_stops_the_start(start, config, write):
     source = start(config)
@@ -178,14 +194,12 @@ def test_a_payload_that_does_not_fit_is_refused(start, write):
     assert call(server, "SET", "small", 1) == "OK"
 
 
-def test_a_payload_that_does_not_fit_is_not_skipped_in_the_aof(start):
-    donor = start()
-    one_compressible_string(donor, 90)
-    source = start(AOF)
-    assert call(source, "RESTORE", "huge", 0, call(donor, "DUMP", "huge")) == "OK"
-    server = on_files_of(start, source, AOF)
-    server.start(ready=False)
-    assert server.wait_exit(120) == 1 and "does not fit in memory-limit" in server.stderr()
+def test_a_library_that_does_not_fit_is_refused(start):
+    source = start()
+    code = "#!lua name=huge\nredis.register_function('f', function() end) --" + "x" * (40 * MB)
+    assert call(source, "FUNCTION", "LOAD", code) == b"huge"
+    server = start_limited(start, {})
+    assert call(server, "FUNCTION", "RESTORE", call(source, "FUNCTION", "DUMP")).code == "OOM"
 
 
 def test_an_index_that_is_built_after_the_load_stops_at_the_limit(start):
@@ -236,8 +250,9 @@ def one_transaction(server, megabytes):
         c("EXEC")
 
 
-@pytest.mark.parametrize("write", [fill, one_string, one_transaction])
-@pytest.mark.parametrize("config", [{}, AOF], ids=["plain", "aof"])
+@pytest.mark.parametrize("config, write", [
+    ({}, fill), ({}, one_string), ({}, one_transaction), ({}, one_short_command), ({}, one_payload), (AOF, fill),
+], ids=lambda value: getattr(value, "__name__", "aof" if value else "plain"))
 def test_a_replica_stops_and_recovers_after_the_primary_has_shrunk(start, write, config):
     first = primary(start)
     replica = limited_replica(start, first, metrics_port.monitored(config))
@@ -301,6 +316,21 @@ def test_a_full_resync_needs_no_room_for_two_datasets_or_the_stream(start):
     assert "out of memory" not in replica.log()
 
 
+def test_a_replica_with_a_slow_disk_waits_instead_of_stopping(start):
+    first = primary(start)
+    replica = limited_replica(start, first, AOF)
+    linked(replica)
+    fill(first, 30)
+    together(first, replica, seconds=120)
+    with stalled_fsync(replica):
+        for _ in range(3):
+            fill(first, 30)
+        wait_for(lambda: replica.info("memory")["memory_write_delays"] != "0", 60)
+        time.sleep(3)  # longer than a replica waits for memory before it stops
+    together(first, replica, seconds=120)
+    assert syncs(first) == (1, 0)
+
+
 def test_sentinel_does_not_promote_a_stopped_replica(start):
     first = primary(start)
     replica = replica_of(start, first, LIMITED)
@@ -315,12 +345,15 @@ def test_sentinel_does_not_promote_a_stopped_replica(start):
 
 
 def test_a_stopped_voter_votes_but_does_not_lead(start):
-    config = {**PATIENT, "consistency-voters": 3}
+    config = {**PATIENT, "consistency-voters": 3, "consistency-election-timeout": 3000}
     first = start(config)
     healthy, small = replica_of(start, first, config), replica_of(start, first, {**config, **LIMITED})
     wait_until_ready([first, healthy, small])
     names = fill(first, 70)
     wait_until_stopped(small)
+    before = syncs(first)
+    time.sleep(8)  # two election timeouts
+    assert is_stopped(small) and syncs(first) == before
     assert call(first, "CONSISTENCY", "QUORUM", "SET", "confirmed", 1) == "OK"
     first.kill(signal.SIGKILL)
     wait_for(lambda: replication(healthy)["role"] == "master", 60)

@@ -45,7 +45,9 @@ class LoadRoom {
     [[nodiscard]] Error explain(std::uint64_t offset, std::uint64_t file_bytes) const;
     // The same for data that is known to need `bytes`.
     [[nodiscard]] Error explain_need(std::uint64_t bytes) const;
-    // Whether the error is one of those.
+    // explain() as the reply to a command. It starts with kNoRoomToLoad.
+    [[nodiscard]] Error reply() const;
+    // Whether the error is from one of the explain functions.
     [[nodiscard]] static bool is_refusal(const Error& error);
 
   private:

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include "persistence/load_room.h"
+#include "datatypes/keyspace/load_room.h"
 
 #include <fmt/core.h>
 
@@ -89,6 +89,8 @@ Error LoadRoom::explain(std::uint64_t offset, std::uint64_t file_bytes) const {
                                human_bytes(needed),
                                human_bytes(static_cast<std::uint64_t>(static_cast<double>(needed) / share))));
 }
+
+Error LoadRoom::reply() const { return Error{fmt::format("OOM {}", explain().text())}; }
 
 bool LoadRoom::is_refusal(const Error& error) { return error.text().starts_with(kLoadRefusal); }
 
