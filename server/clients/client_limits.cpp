@@ -37,6 +37,12 @@ MemoryHolder holder_of(Connection& connection, std::size_t idle_bytes) {
     return {&connection, held - shared, 0};
 }
 
+// It fits into the MemoryGuard's reserve, so a cache that has filled the limit still takes it.
+std::uint64_t always_admitted_bytes(const Memory& memory) {
+    constexpr std::uint64_t kMaxBytes = std::uint64_t{64} << 20;
+    return std::clamp(memory.limit_bytes / 64, PoolRoom::kMinRequestBytes, kMaxBytes);
+}
+
 bool is_obeyed_link(const Connection& connection) {
     return connection.is_obeyed || connection.client_class == ClientClass::primary;
 }
@@ -196,13 +202,21 @@ bool ClientLimits::must_delay_large_argument(Connection& connection, std::size_t
 
 bool ClientLimits::must_refuse_large_argument(const Connection& connection, std::size_t bytes) const {
     const std::size_t of_others = memory_bytes_ - std::min(memory_bytes_, idle_bytes() + connection.large_bytes);
-    const std::uint64_t free = PoolRoom::free_bytes();
+    const std::uint64_t free = std::max(allocatable_bytes(), always_admitted_bytes(deps_.settings.memory));
     return !is_obeyed_link(connection) && bytes > free && bytes - free > of_others;
 }
 
-bool ClientLimits::lacks_room_for_copies(const Connection& connection, std::size_t bytes) {
-    const std::uint64_t copied = (connection.large_copies - 1U) * (connection.large_bytes + bytes);
-    return copied > PoolRoom::kMinRequestBytes && bytes + copied > allocatable_bytes() && !is_obeyed_link(connection);
+// A replica holds a write in its input, its backlog and its key. With the same limit, it would have to stop replicating.
+bool ClientLimits::lacks_room_for_copies(const Connection& connection, std::size_t bytes) const {
+    constexpr unsigned kCopiesOnReplica = 3;
+    const auto lacks_room = [&](unsigned copies) {
+        const std::uint64_t copied = (copies - 1) * (connection.large_bytes + bytes);
+        return copied > always_admitted_bytes(deps_.settings.memory) && bytes + copied > allocatable_bytes();
+    };
+    const auto is_replica = [](const auto& entry) { return entry.second->client_class == ClientClass::replica; };
+    if (is_obeyed_link(connection)) return false;
+    return lacks_room(connection.large_copies) ||
+           (lacks_room(kCopiesOnReplica) && std::ranges::any_of(deps_.connections, is_replica));
 }
 
 void ClientLimits::set_large_argument_bytes(Connection& connection, std::size_t bytes) {

@@ -77,7 +77,7 @@ class ClientLimits {
     // Whether it would not fit even if all other clients were closed.
     [[nodiscard]] bool must_refuse_large_argument(const Connection& connection, std::size_t bytes) const;
     // Whether the copies that its command will make do not fit now. The MemoryGuard cannot act during a command.
-    [[nodiscard]] static bool lacks_room_for_copies(const Connection& connection, std::size_t bytes);
+    [[nodiscard]] bool lacks_room_for_copies(const Connection& connection, std::size_t bytes) const;
     void close_for_memory(Connection& connection);
     void set_large_argument_bytes(Connection& connection, std::size_t bytes);
     [[nodiscard]] OversizedRequests& oversized() { return oversized_; }

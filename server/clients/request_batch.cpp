@@ -189,7 +189,7 @@ std::size_t RequestBatch::parse(Connection& connection, Bytes input) {
             deps_.dispatcher.wait_for_room(session);
             break;
         }
-        if (never_fits || ClientLimits::lacks_room_for_copies(connection, *large)) {
+        if (never_fits || deps_.limits.lacks_room_for_copies(connection, *large)) {
             parser.refuse(Error{fmt::format(
                 "OOM an argument of {} bytes does not fit into memory-limit. The connection is closed", *large)});
             deps_.limits.set_large_argument_bytes(connection, 0);

@@ -83,10 +83,10 @@ bool PrimaryConnection::may_wait() const {
     return link_ != nullptr && link_->state() != OutgoingLink::State::ended && hurries_until_us_ == 0;
 }
 
-// A large command or transaction is copied when it runs. Until it is complete, its buffer is copied as it grows.
+// A large command or transaction is copied into the backlog and into its key. Its buffer is also copied as it grows.
 bool PrimaryConnection::has_room() {
     const std::uint64_t received = link_ != nullptr ? link_->received().size() : 0;
-    return room_.fits((received > 2 * kLinkBytes ? received + kLinkBytes : 0) +
+    return room_.fits((received > 2 * kLinkBytes ? 2 * received + kLinkBytes : 0) +
                       2 * node_.link().open_transaction_bytes());
 }
 

@@ -62,7 +62,7 @@ class Target:
         return self.servers[0]
 
     def start(self, config=None, surroundings=(), **more):
-        """Like the fixture, but in a new cgroup."""
+        """Like the fixture, but in a new cgroup. Only on the main thread: a server ends with the thread that has started it."""
         cgroup = MemoryLimit(self.limit_bytes // MB)
         self.servers.append(self._start({**self.config, **(config or {})}, surroundings=[cgroup, *surroundings], **more))
         self.cgroups.append(cgroup)
@@ -70,7 +70,7 @@ class Target:
 
     def client(self, server=None):
         """It stays open until close_clients()."""
-        timeout = hang_timeout(120)
+        timeout = hang_timeout(60)
         if self.tls and not server:
             client = Client(self.tls_port, timeout=timeout, tls=self.tls)
         else:
@@ -442,11 +442,11 @@ def replica_stalled_in_sync(target):
     flood(target)
 
 
-@load(writes=True, finishes=True, deployments=("single", "tls_and_threads"))
+@load(prepare=Target.start, writes=True, finishes=True, deployments=("single", "tls_and_threads"))
 def full_resync(target):
     """The second time, the replica is full too."""
     primary = "127.0.0.1", target.server.port
-    replica = target.start()
+    replica = target.servers[1]
     c = target.client(replica)
     for _ in range(2):
         write(c, [("REPLICAOF", "NO", "ONE"), ("SET", "diverged", 1), ("REPLICAOF", *primary)])
@@ -677,6 +677,8 @@ def run(start, deployment, names, megabytes, maxmemory):
         target.close_clients()
         killed = [cgroup.killed() for cgroup in target.cgroups]
         assert not any(killed), "processes that the kernel has killed, by server: %s" % killed
+    for server in target.servers:
+        assert replication(server).get("replica_out_of_memory", "0") == "0"
     if deployment == "voters":
         wait_until_ready(target.servers)
         assert replication(target.server)["role"] == "master"

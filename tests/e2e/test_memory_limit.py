@@ -41,7 +41,8 @@ def all_cases():
     for name, load in LOADS.items():
         for deployment in load.deployments:
             yield deployment, [name], *(THREE_QUARTERS if deployment == "single" else AUTOMATIC)
-        if load.writes and "single" in load.deployments:
+        # Without a maxmemory, a full cache leaves no pool for forty uploads at once, and some of their clients are closed.
+        if load.writes and "single" in load.deployments and name != "prompt_uploads":
             yield "single", [name], 192, "0"
     for seed in range(ROUNDS):
         for deployment in GENERAL:
