@@ -130,9 +130,18 @@ std::uint64_t malloced_bytes() noexcept {
 
 namespace {
 std::atomic<std::uint64_t> g_max_malloced_bytes{std::numeric_limits<std::uint64_t>::max()};
+std::atomic<std::uint64_t> g_reserve_end_bytes{std::numeric_limits<std::uint64_t>::max()};
 }  // namespace
 
-void set_max_malloced_bytes(std::uint64_t bytes) noexcept { g_max_malloced_bytes.store(bytes, std::memory_order_relaxed); }
+void set_max_malloced_bytes(std::uint64_t bytes, std::uint64_t reserve_end_bytes) noexcept {
+    g_max_malloced_bytes.store(bytes, std::memory_order_relaxed);
+    g_reserve_end_bytes.store(reserve_end_bytes, std::memory_order_relaxed);
+}
+
+std::uint64_t allocatable_with_reserve() noexcept {
+    const std::uint64_t end_bytes = g_reserve_end_bytes.load(std::memory_order_relaxed);
+    return end_bytes - std::min(end_bytes, malloced_bytes());
+}
 
 std::uint64_t allocatable_bytes() noexcept {
     const std::uint64_t max_bytes = g_max_malloced_bytes.load(std::memory_order_relaxed);

@@ -25,9 +25,12 @@ void unregister_thread_memory();
 [[nodiscard]] std::uint64_t malloced_bytes() noexcept;
 
 // Sets the value of malloced_bytes() at which the process would exceed its memory limit. UINT64_MAX: there is none.
-void set_max_malloced_bytes(std::uint64_t bytes) noexcept;
+// Work that should not be interrupted may go on until `reserve_end_bytes`.
+void set_max_malloced_bytes(std::uint64_t bytes, std::uint64_t reserve_end_bytes = UINT64_MAX) noexcept;
 // What is left of that. Nothing enforces it: code that can refuse or wait asks before it allocates much.
 [[nodiscard]] std::uint64_t allocatable_bytes() noexcept;
+// The same, with that reserve.
+[[nodiscard]] std::uint64_t allocatable_with_reserve() noexcept;
 
 // Resident bytes of this process, from the kernel. A system call or two.
 [[nodiscard]] std::uint64_t resident_bytes() noexcept;

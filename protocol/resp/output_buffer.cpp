@@ -69,16 +69,19 @@ OutputBuffer::Chunk* OutputBuffer::allocate(std::size_t bytes) {
 }
 
 bool OutputBuffer::overflows(std::size_t n) {
-    constexpr std::size_t kAlwaysAllowed = std::size_t{1} << 20;
-    if (bound_ == Bound::none || allocated_ + n < kAlwaysAllowed) [[likely]]
+    constexpr std::size_t kUsuallyAllowed = std::size_t{1} << 20;
+    if (bound_ == Bound::none || allocated_ + n < kLarge) [[likely]]
         return false;
     if (has_overflowed() || n <= allocatable_bytes()) return has_overflowed();
+    // One command can serve thousands of blocked clients, so smaller replies end with the reserve.
+    const bool has_reserve = n <= allocatable_with_reserve();
+    if (has_reserve && allocated_ + n < kUsuallyAllowed) return false;
     // A reply of a few large values shares them with their keys, and needs almost no memory.
     constexpr std::uint32_t kFewChunks = 256;
-    if (chunks_ <= kFewChunks) {
+    if (has_reserve && chunks_ <= kFewChunks) {
         ReferencedBytes referenced;
         add_referenced_bytes(referenced);
-        if (allocated_ - (referenced.total - referenced.sole_owner) + n < kAlwaysAllowed) return false;
+        if (allocated_ - (referenced.total - referenced.sole_owner) + n < kUsuallyAllowed) return false;
     }
     bound_ = Bound::overflowed;
     Chunk* const chunk = allocate(kLargestChunk);  // an I/O thread may be sending the old tail

@@ -151,6 +151,11 @@ class OutputBuffer {
     void set_bounded(bool on) noexcept {
         if (!has_overflowed()) bound_ = on ? Bound::within : Bound::none;
     }
+    // For an owner that can do without the lost bytes.
+    void clear_overflow() noexcept {
+        clear();
+        bound_ = Bound::within;
+    }
     [[nodiscard]] bool has_overflowed() const noexcept { return bound_ == Bound::overflowed; }
 
     // Each buffer keeps its bound.

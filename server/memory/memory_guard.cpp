@@ -52,7 +52,11 @@ std::int64_t MemoryGuard::measure_room() {
     footprint_bytes_ = host_.measure_footprint();
     const auto room = static_cast<std::int64_t>(line_bytes()) - static_cast<std::int64_t>(footprint_bytes_);
     const auto malloced = static_cast<std::int64_t>(malloced_bytes());
-    set_max_malloced_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(malloced + room, 0)));
+    // A short transaction must not fail halfway because others have filled the memory.
+    const auto margin = static_cast<std::int64_t>(margin_bytes());
+    set_max_malloced_bytes(
+        static_cast<std::uint64_t>(std::max<std::int64_t>(malloced + room, 0)),
+        static_cast<std::uint64_t>(malloced + std::max(room + margin, std::int64_t{kMinMarginBytes})));
     // Far from the limit, an iteration costs no reading of the clock.
     const bool is_far = footprint_bytes_ < line_bytes() / 4;
     watch_from_bytes_ = is_far ? static_cast<std::uint64_t>(malloced) + line_bytes() / 8 : 0;

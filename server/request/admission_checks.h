@@ -23,6 +23,7 @@
 #include "conf/settings/memory.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tier.h"
+#include "protocol/base/memory_use.h"
 #include "server/acl/access_log.h"
 #include "server/acl/user.h"
 #include "server/audit/audit_log.h"
@@ -305,6 +306,27 @@ struct KeyLoading {
 };
 
 // ---- The server
+
+// A transaction or script is admitted as a whole, and should run to its end. But when its writes have also used up the
+// reserve of `memory-limit`, the alternative to refusing the rest is that the kernel kills the server.
+struct ProcessMemory {
+    static constexpr Origin kOrigins = Origin::exec | Origin::script;
+    static bool applies_to(const Call& call) { return call.command->is(Flag::write); }
+    template <Origin kOrigin>
+    static Verdict check(auto& /*server*/, Session& session, Request& request) {
+        static constexpr ErrorText kNoReserve{
+            "OOM the writes of this transaction or script do not fit in 'memory-limit'."};
+        if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
+        // The arguments of a script can name one long string many times. Those of a transaction are in memory already.
+        std::uint64_t bytes = 0;
+        if (kOrigin == Origin::script) {
+            for (const Bytes word : request.call().words) bytes += word.size();
+        }
+        // The last of the reserve is for the reply.
+        return 2 * bytes + PoolRoom::kMinRequestBytes < allocatable_with_reserve() ? Verdict::pass
+                                                                                   : request.refuse(kNoReserve);
+    }
+};
 
 struct MaxMemory {
     static constexpr Origin kOrigins = Origin::client | Origin::exec | Origin::script | Origin::resumed;

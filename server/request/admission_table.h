@@ -105,8 +105,8 @@ using Checks = Table<Authentication,  // first, so that an unauthenticated clien
                      NamespaceLevel,  // before the slot, because ASK is a read at that level
                      ClusterSlot,
                      NamespaceMemory,  // before the server's limit, so that a namespace first evicts its own excess
-                     MaxMemory, FailedPersistence, Subscription, LoadingData, ReplicationRole, StaleReplica, ScriptSlot,
-                     ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds, SiteKeys,
+                     MaxMemory, ProcessMemory, FailedPersistence, Subscription, LoadingData, ReplicationRole,
+                     StaleReplica, ScriptSlot, ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds, SiteKeys,
                      KeyLoading,          // after the refusals, so that a refused request reads nothing
                      Precomputing,        // likewise
                      PartialFlush,        // after the refusals, as it deletes keys

@@ -99,6 +99,7 @@ class Writer {
     // The value at the top of the stack, which stays.
     void value(int depth) {
         if (text().size() > kMostJsonBytes) luaL_error(lua_, "Cannot serialise: the text would be too large");
+        vm_.check_text(lua_, text().size());
         vm_.step(lua_, 5);
         switch (lua_type(lua_, -1)) {
             case LUA_TSTRING: return string(bytes_at(lua_, -1));
@@ -121,6 +122,7 @@ class Writer {
 
     void string(Bytes text) {
         if (text.size() > kMostJsonBytes) fail("the text would be too large");
+        vm_.check_text(lua_, text.size());
         vm_.step(lua_, text.size() / 8);
         out_ += '"';
         while (!text.empty()) {

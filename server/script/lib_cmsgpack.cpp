@@ -34,6 +34,7 @@ class Packer {
     // The value at the top of the stack, which is taken off.
     void value(int level) {
         if (out_.size() > kMostPackedBytes) luaL_error(lua_, "MessagePack output is too large");
+        vm_.check_text(lua_, out_.size());
         vm_.step(lua_, 2);
         luaL_checkstack(lua_, 5, "in function mp_encode_lua_type");
         switch (lua_type(lua_, -1)) {

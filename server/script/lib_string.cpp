@@ -126,6 +126,7 @@ class Substitution {
     void add(Bytes text) {
         if (text.size() > kMostStringBytes - std::min(out_.size(), kMostStringBytes))
             luaL_error(lua_, "resulting string too large");
+        Vm::of(lua_).check_text(lua_, out_.size() + text.size());
         out_ += text;
     }
 
@@ -205,6 +206,7 @@ int rep(lua_State* lua) {
     if (text.size() > kMostStringBytes / static_cast<std::size_t>(count))
         return luaL_error(lua, "resulting string too large");
     const std::size_t size = text.size() * static_cast<std::size_t>(count);
+    Vm::of(lua).check_text(lua, size);
     std::string out;
     out.reserve(size);
     out = text;

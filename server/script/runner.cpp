@@ -48,6 +48,7 @@ constexpr ErrorText kBadArguments{"ERR Lua redis lib command arguments must be s
 constexpr ErrorText kUnknown{"ERR Unknown Redis command called from script"};
 constexpr ErrorText kArity{"ERR Wrong number of args calling Redis command from script"};
 constexpr ErrorText kNoScriptCommand{"ERR This Redis command is not allowed from script"};
+constexpr ErrorText kReplyDoesNotFit{"OOM the command has run, but its reply does not fit in 'memory-limit'."};
 constexpr ErrorText kWriteFlag{"ERR Can not execute a script with write flag using *_ro command."};
 constexpr ErrorText kNoCluster{"ERR Can not run script on cluster, 'no-cluster' flag is set."};
 constexpr ErrorText kUnknownError{"ERR unknown error"};
@@ -149,6 +150,7 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     error_source_.clear();
     running_ = Running{program.name, cx.args.words(), program.is_function, CycleClock::ticks()};
     vm_->begin(running_->since);
+    session_.output.set_bounded(!state_.is_replayed);
     if (!state_.is_replayed) vm_->set_guaranteed_bytes(vm_->bytes() + PoolRoom::kMinRequestBytes);
     restart_json();
     return {};
@@ -308,6 +310,8 @@ Runner::Called Runner::call(lua_State* lua) {
     static_cast<void>(session_.output.reserve(kMinReplySpace));
     const std::size_t earlier_bytes = session_.output.bytes();
     deps_.executor.run_from_script(session_, call);
+    if (session_.output.chunk_count() > 1 && drop_oversized_reply()) [[unlikely]]
+        return lua_settop(lua, 0), push_error(lua, kReplyDoesNotFit.text, false), Called::failed;
     const Bytes encoded = output().substr(earlier_bytes);
     lua_settop(lua, 0);  // the words may have left no room for a reply
     if (encoded.empty())
@@ -323,6 +327,14 @@ Runner::Called Runner::call(lua_State* lua) {
     return done ? Called::done : Called::failed;
 }
 
+// A reply of several chunks is copied once more, before it becomes a Lua value.
+[[gnu::noinline]] bool Runner::drop_oversized_reply() {
+    OutputBuffer& out = session_.output;
+    if (state_.is_replayed || (!out.has_overflowed() && out.bytes() <= PoolRoom::free_bytes())) return false;
+    out.clear_overflow();
+    return true;
+}
+
 // The pending replies, in one piece.
 Bytes Runner::output() {
     std::array<iovec, 2> pieces;
@@ -331,6 +343,7 @@ Bytes Runner::output() {
     if (count == 1) [[likely]]
         return {static_cast<const char*>(pieces[0].iov_base), pieces[0].iov_len};
     flat_.clear();
+    flat_.reserve(session_.output.bytes());
     while (!session_.output.empty()) {
         const std::size_t some = session_.output.gather(pieces.data(), pieces.size());
         for (std::size_t i = 0; i < some; ++i) {

@@ -108,6 +108,7 @@ class Runner {
     bool gather(lua_State* lua);
     Status check(const Call& call);
     void refuse(lua_State* lua, const Call& call, const Error& error);
+    bool drop_oversized_reply();
     Bytes output();
     void be_busy();
 

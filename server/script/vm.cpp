@@ -65,6 +65,10 @@ void* Vm::allocate(void* self, void* old, std::size_t old_size, std::size_t size
     return memory;
 }
 
+void Vm::check_large_text(lua_State* lua, std::size_t bytes) const {
+    if (guaranteed_bytes_ != UINT64_MAX && 2 * bytes > allocatable_with_reserve()) luaL_error(lua, "not enough memory");
+}
+
 Vm::Vm(bool unsafe_functions) {
     lua_ = lua_newstate(&Vm::allocate, this);
     KEEL_CHECK(lua_ != nullptr);

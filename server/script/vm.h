@@ -101,8 +101,16 @@ class Vm {
 
     // While the heap is larger than this, an allocation fails if the process has no memory left (allocatable_bytes()).
     void set_guaranteed_bytes(std::uint64_t bytes) { guaranteed_bytes_ = bytes; }
+    // The same for a text that a library builds outside the heap. Growing it, and making it a string, each take a copy.
+    void check_text(lua_State* lua, std::size_t bytes) const {
+        if (bytes > kUncheckedTextBytes) [[unlikely]]
+            check_large_text(lua, bytes);
+    }
 
   private:
+    static constexpr std::size_t kUncheckedTextBytes = std::size_t{256} << 10;
+
+    void check_large_text(lua_State* lua, std::size_t bytes) const;
     static void* allocate(void* self, void* old, std::size_t old_size, std::size_t size);
     static void on_count(lua_State* lua, lua_Debug* where);
     void pause(lua_State* lua);

@@ -5,8 +5,9 @@
 
 A primary with an AOF and its replica each get a cgroup of the given size. keel has `maxmemory auto`, and the peers get the
 same number of bytes. The policy is allkeys-lru, and all other settings are the defaults. redis-benchmark writes values of
-1,000 bytes without a pause. Once the cache is full, the primary rewrites its AOF, and the replica does a full resync. The
-flood then ends, and twenty clients each send 20,000 GETs of 10 kB without reading. Needs permission to create cgroups.
+1,000 bytes without a pause. Once the cache is full, the primary rewrites its AOF. The flood then ends, and the replica
+must catch up. In a second full cache, twenty clients each send 20,000 GETs of 10 kB without reading.
+Needs permission to create cgroups.
 """
 import argparse
 import time
@@ -75,13 +76,15 @@ def write_under_pressure(stack: ExitStack, primary: LimitedServer, replica: Limi
     wait("filling the cache", lambda: primary.number("evicted_keys") > 0)
     started, commands = time.monotonic(), primary.number("total_commands_processed")
     rewrites = primary.number("aof_rewrites")
-    primary.do("BGREWRITEAOF")
-    wait("the AOF rewrite", lambda: primary.number("aof_rewrites") > rewrites and not primary.number("aof_rewrite_in_progress"))
-    resyncs = primary.number("sync_full")
-    replica.do("REPLICAOF", "NO", "ONE")
-    replica.do("SET", "diverged", 1)
-    replica.do("REPLICAOF", "127.0.0.1", primary.port)
-    wait("the full resync", lambda: primary.number("sync_full") > resyncs and is_linked())
+
+    def has_begun_rewrite() -> bool:
+        """One that is running already began before the cache was full, and makes the command fail."""
+        if primary.number("aof_rewrites") == rewrites:
+            primary.do("BGREWRITEAOF")
+        return primary.number("aof_rewrites") > rewrites
+
+    wait("the AOF rewrite", has_begun_rewrite)
+    wait("the AOF rewrite", lambda: primary.number("aof_rewrites") > rewrites + 1 or not primary.number("aof_rewrite_in_progress"))
     out.writes_per_s = "%d" % ((primary.number("total_commands_processed") - commands) / (time.monotonic() - started))
     writer.kill()
     wait("the replica to catch up", lambda: is_linked() and replica.do("DBSIZE") == primary.do("DBSIZE"))

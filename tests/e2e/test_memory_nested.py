@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Within one command, the memory guard cannot look. Scripts, transactions and blocked clients still keep `memory-limit`."""
+import contextlib
+
+import pytest
+
+from keel import info_of, keel_only, wait_for
+from resp import Error
+
+pytestmark = keel_only
+
+MB = 1 << 20
+LIMIT = 64 * MB
+REFERENCES = "local v, t = string.rep('x', 100000), {} for i = 1, 2000 do t[i] = v end "
+SCRIPTS = {
+    "many writes": "local v = string.rep('x', 10000) for i = 1, 20000 do redis.call('SET', 'k' .. i, v) end",
+    "many arguments": REFERENCES + "return redis.call('RPUSH', 'list', unpack(t))",
+    "cjson": REFERENCES + "return #cjson.encode(t)",
+    "cmsgpack": REFERENCES + "return #cmsgpack.pack(t)",
+    "rep": "return #string.rep('x', 200000000)",
+    "gsub": "return #string.gsub(string.rep('x', 2000), 'x', string.rep('y', 100000))",
+    "a large reply": "redis.call('RPUSH', 'l', string.rep('x', 10000)) for i = 1, 3500 do redis.call('RPUSH', 'l', "
+                     "redis.call('LINDEX', 'l', 0)) end return #redis.call('LRANGE', 'l', 0, -1)",
+}
+
+
+@pytest.fixture
+def server(start):
+    return start({"memory-limit": LIMIT, "maxmemory": "auto", "loglevel": "notice"})
+
+
+def used_memory(c):
+    return int(info_of(c, "memory")["used_memory"])
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_a_script_that_does_not_fit_fails(c, name):
+    reply = c("EVAL", SCRIPTS[name], 0)
+    assert isinstance(reply, Error) and ("memory-limit" in reply or "not enough memory" in reply)
+    assert used_memory(c) < LIMIT
+    assert c("FLUSHALL", "SYNC") == "OK"
+    assert c("EVAL", "return redis.call('SET', 'k', cjson.encode({1}))", 0) == "OK"
+
+
+def test_the_writes_of_a_transaction_stop_at_the_reserve(c):
+    replies = c.pipeline([["MULTI"], *(["SETRANGE", i, 60_000, "x"] for i in range(3000)), ["EXEC"]])[-1]
+    done = replies.count(60_001)
+    assert done * 60_000 > LIMIT / 2, "a transaction may exceed maxmemory"
+    assert all(reply.code == "OOM" for reply in replies[done:]) and c("DBSIZE") == done
+    assert used_memory(c) < LIMIT
+
+
+def test_one_write_that_serves_many_blocked_clients(server, c):
+    with contextlib.ExitStack() as stack:
+        for _ in range(200):
+            stack.enter_context(server.client()).send("XREAD", "BLOCK", 0, "STREAMS", "s", "$")
+        wait_for(lambda: info_of(c, "clients")["blocked_clients"] == "200")
+        c.send("XADD", "s", "1-1", "field", "x" * 900_000)
+        c.send("INFO", "memory")
+        assert c.read() == b"1-1"
+        assert b"used_memory:" in c.read()
+        assert int(info_of(c, "memory")["memory_closed_clients"]) > 0
+        assert int(info_of(c, "memory")["used_memory_peak"]) < LIMIT
