@@ -80,4 +80,16 @@ bool has_feed_backlog(const Database& db, Bytes key) {
     return keys_have_slots() || estimated_bytes(entry->value()) > kFeedMarginBytes;
 }
 
+bool may_add_data(Footprint& footprint) {
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!step.has_valid_keys || !has(step.flags, Flag::write)) continue;
+        if (step.call->command->name() == "xreadgroup") return true;  // to the pending entries
+        for (const KeyPosition& key : step.keys) {
+            if (!has(key.use, Use::ro | Use::not_key) && growth_of_write(*step.call, key.use) == FeedGrowth::update)
+                return true;
+        }
+    }
+    return false;
+}
+
 }  // namespace keel

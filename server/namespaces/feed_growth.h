@@ -36,4 +36,7 @@ enum class FeedGrowth : std::uint8_t {
 // Whether the consumers are behind in the stream that gets the events of this key.
 [[nodiscard]] bool has_feed_backlog(const Database& db, Bytes key);
 
+// Whether the request does more than remove and acknowledge, with or without a feed.
+[[nodiscard]] bool may_add_data(Footprint& footprint);
+
 }  // namespace keel

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "conf/settings/memory.h"
 #include "conf/settings/process.h"
 #include "datatypes/array/compatibility.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -66,7 +67,11 @@ struct Replicator::Parts final : repl::Node::Host {
     void connect_second(const repl::Address& address) override { primary.connect_second(address); }
     void send_second(Bytes bytes) override { primary.send_second(bytes); }
     void disconnect_second() override { primary.disconnect_second(); }
-    [[nodiscard]] std::uint64_t free_memory_bytes() const override { return allocatable_bytes(); }
+    // Most of what is free before a load is for the data that it brings.
+    [[nodiscard]] std::uint64_t free_memory_bytes() const override {
+        const std::uint64_t limit = deps.settings.memory.limit_bytes;
+        return limit == 0 ? UINT64_MAX : std::min(allocatable_bytes(), limit / 12);
+    }
     Status begin_storing() override { return full_sync.receiver().begin(deps.settings.process.directory); }
     Status store(Bytes bytes) override { return full_sync.receiver().store(bytes); }
     void stop_storing() override { full_sync.receiver().discard(); }

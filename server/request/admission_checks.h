@@ -353,6 +353,10 @@ struct MaxMemory {
         const Flag flags = request.footprint.flags();
         if (has(flags, Flag::denyoom) || overfills_feed(server, request)) return Need::must;
         if (request.command().name() == "store|done") return Need::may;
+        // Writes such as RENAME, HEXPIRE and XREADGROUP may exceed `maxmemory`, as in Redis, but not `memory-limit`.
+        const bool is_exhausted =
+            allocatable_bytes() == 0 && allocatable_with_reserve() < 3 * PoolRoom::kMinRequestBytes;
+        if (is_exhausted && may_add_data(request.footprint)) return Need::must;
         // Every write fills the buffers of the AOF and the replicas.
         if (server.memory_limit.delays_writers() && has(flags, Flag::write)) return Need::may;
         // Any write makes its values hot.

@@ -33,9 +33,9 @@ bool is_replay_or_import(const Caller& caller) {
 }
 }  // namespace
 
-Tier::Tier(Dependencies deps)
+Tier::Tier(const Dependencies& deps)
     : Service(deps.services, Order::tier),
-      deps_(std::move(deps)),
+      deps_(deps),
       shared_{deps_.keyspace, deps_.settings, deps_.clock, deps_.random,
               [this] {
                   if (!has_completions_.exchange(true)) deps_.poller.post([] {});

@@ -37,7 +37,7 @@ class Tier final : public cold::Store, public Service {
         MemoryLimit& memory_limit;
     };
 
-    explicit Tier(Dependencies deps);
+    explicit Tier(const Dependencies& deps);
     ~Tier() override;
     Tier(const Tier&) = delete;
     Tier& operator=(const Tier&) = delete;

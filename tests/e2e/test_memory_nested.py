@@ -61,3 +61,14 @@ def test_one_write_that_serves_many_blocked_clients(server, c):
         assert b"used_memory:" in c.read()
         assert int(info_of(c, "memory")["memory_closed_clients"]) > 0
         assert int(info_of(c, "memory")["used_memory_peak"]) < LIMIT
+
+
+def test_writes_that_ignore_maxmemory_stop_at_the_memory_limit(c):
+    keys = 20_000
+    c.pipeline(["SET", i, "x"] for i in range(keys))
+    replies = []
+    for first in range(0, keys, 100):
+        replies += c.pipeline(["RENAME", i, "%5000d" % i] for i in range(first, first + 100))
+    assert replies[0] == "OK" and replies[-1].code == "OOM"
+    assert used_memory(c) < LIMIT
+    assert c("DEL", "%5000d" % 0) == 1
