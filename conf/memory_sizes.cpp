@@ -22,7 +22,8 @@ std::uint64_t automatic_max_bytes(std::uint64_t limit_bytes) {
 void derive_memory_sizes(Memory& memory) {
     memory.limit_bytes = memory.wanted_limit.is_auto ? memory.available_bytes : memory.wanted_limit.bytes;
     if (memory.wanted_max.is_auto)
-        memory.wanted_max.bytes = automatic_max_bytes(memory.limit_bytes != 0 ? memory.limit_bytes : memory.available_bytes);
+        memory.wanted_max.bytes =
+            automatic_max_bytes(memory.limit_bytes != 0 ? memory.limit_bytes : memory.available_bytes);
     const std::uint64_t wanted = memory.wanted_max.bytes;
     const std::uint64_t ceiling = memory.limit_bytes == 0 ? 0 : memory.ceiling_bytes;
     memory.max_bytes = wanted == 0 || ceiling == 0 ? std::max(wanted, ceiling) : std::min(wanted, ceiling);

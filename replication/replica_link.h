@@ -297,17 +297,17 @@ class ReplicaLink {
     std::string ping_error_;  // of this handshake
     std::vector<std::string> upstream_ids_;
     Author author_ = Author::keel;
-    std::string greeting_;             // what the primary said of itself
-    std::string denial_;               // ... or why it did not
-    bool has_primary_data_ = false;    // the data is of this primary
-    bool was_up_ = false;              // since follow()
-    bool is_load_inherited_ = false;   // the snapshot that is loading came before follow()
-    std::string last_primary_replid_;  // of the history that it last followed
-    std::string began_empty_;          // the id of its history, if that began without data
-    std::int64_t keeps_since_us_ = 0;  // this server's data, which it lacks; 0: it does not
-    int full_failures_ = 0;            // since the link last held for a minute
-    int rejections_ = 0;               // since the link was last up for ten minutes (invariant 5)
-    int memory_stops_ = 0;             // likewise (invariant 6)
+    std::string greeting_;                               // what the primary said of itself
+    std::string denial_;                                 // ... or why it did not
+    bool has_primary_data_ = false;                      // the data is of this primary
+    bool was_up_ = false;                                // since follow()
+    bool is_load_inherited_ = false;                     // the snapshot that is loading came before follow()
+    std::string last_primary_replid_;                    // of the history that it last followed
+    std::string began_empty_;                            // the id of its history, if that began without data
+    std::int64_t keeps_since_us_ = 0;                    // this server's data, which it lacks; 0: it does not
+    int full_failures_ = 0;                              // since the link last held for a minute
+    int rejections_ = 0;                                 // since the link was last up for ten minutes (invariant 5)
+    int memory_stops_ = 0;                               // likewise (invariant 6)
     std::optional<std::uint64_t> exceeded_limit_bytes_;  // the `memory-limit` that the data did not fit in
     bool wants_snapshot_ = false;                        // instead of a partial resync
     bool stores_little_ = false;                         // the stored stream has taken memory that the data needed

@@ -24,7 +24,7 @@ struct NamespaceSettings {
     ConsistencyLevel level = ConsistencyLevel::eventual;
     bool is_ordered = false;
     bool survives_flush = false;  // `flush no`
-    std::string feed_key{};  // empty: no feed
+    std::string feed_key{};       // empty: no feed
     std::vector<std::string> feed_groups{};
     std::uint64_t feed_value_bytes = 0;
 

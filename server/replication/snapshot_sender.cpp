@@ -164,7 +164,8 @@ Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
     // A slow backup must not delay writes, as it would with a forkless snapshot, or hold the child that saving needs.
     const Snapshot& snapshot = deps_.settings.snapshot;
     const bool saves = !snapshot.save.empty() || deps_.settings.aof.enabled;
-    const bool must_not_wait = wish.for_backup && (saves || next_snapshot_method(snapshot) == Snapshot::Method::forkless);
+    const bool must_not_wait =
+        wish.for_backup && (saves || next_snapshot_method(snapshot) == Snapshot::Method::forkless);
     by_file_ = wish.sized || must_not_wait || !deps_.settings.replication.diskless_sync;
     KEEL_TRY(by_file_ ? open_nameless(deps_.settings.process.directory, data) : data.open());
     if (Status opened = last_word.open(); !opened) {

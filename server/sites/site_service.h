@@ -91,7 +91,7 @@ class SiteService final : public Service {
     std::int64_t heartbeat_us_ = 0;  // of the last one
     std::int64_t configure_us_ = 0;  // when the links are next compared with the settings
     std::int64_t catch_up_began_us_ = 0;
-    std::int64_t received_us_ = 0;  // when the links were last read
+    std::int64_t received_us_ = 0;      // when the links were last read
     std::int64_t memory_retry_us_ = 0;  // 0 unless merges wait at `memory-limit`
     std::int64_t expiry_retry_us_ = 0;
     std::int64_t slice_end_us_ = 0;
