@@ -117,14 +117,18 @@ Result<Restored> load_payload(const Context& cx, Bytes payload, std::string& scr
     return Restored{exact, false};
 }
 
-// Collects a payload in a block that the reply can share.
+// Collects a payload in a block that the reply can share. It fails if the block cannot grow within `memory-limit`.
 class BlockSink final : public rdb::ByteSink {
   public:
-    explicit BlockSink(std::size_t capacity) : block_(Block::make(capacity)) {}
+    BlockSink(std::size_t capacity, bool is_limited) : block_(Block::make(capacity)), is_limited_(is_limited) {}
 
     Status write(Bytes bytes) override {
         const std::size_t size = block_->size + bytes.size();
-        if (size > block_->capacity) resize(size + size / 2);
+        if (size > block_->capacity) {
+            const std::size_t max_capacity = is_limited_ ? PoolRoom::free_bytes() : SIZE_MAX;
+            if (size > max_capacity) return kNoMemoryForRead;
+            resize(std::min(size + size / 2, max_capacity));
+        }
         std::memcpy(block_->data() + block_->size, bytes.data(), bytes.size());
         block_->size = size;
         return {};
@@ -139,6 +143,7 @@ class BlockSink final : public rdb::ByteSink {
     void resize(std::size_t capacity) { block_.reset(Block::resized(block_.release(), capacity)); }
 
     BlockPtr block_;
+    const bool is_limited_;
 };
 
 class SlicedSink final : public rdb::ByteSink {
@@ -176,16 +181,19 @@ Status reply_payload(Context& cx, const Entry& entry) {
     }
     const RdbDialect dialect = rdb::dialect_for(cx.settings.snapshot.compatible_with, value);
     KEEL_TRY(const RdbTag tag, ops.tag(value, dialect));
-    const rdb::Writer::Options options{.squeeze = cx.settings.snapshot.compression, .checksum = true};
+    const bool is_limited = !cx.caller->is_obeyed && !cx.args.logged();
+    rdb::Writer::Options options{.squeeze = cx.settings.snapshot.compression, .checksum = true};
+    if (is_limited) options.max_squeezed_bytes = PoolRoom::free_bytes() / 2;  // the other half is for the reply
     if (value.type != Type::string && may_slice(cx)) {
         return cx.slicer->reply(cx, ReplyKind::bulk, &entry, [&](SlicedOutput& out) {
             return dump_in_steps(value, tag, dialect.version, options, out);
         });
     }
-    BlockSink sink{kLargeValueBytes};
+    BlockSink sink{kLargeValueBytes, is_limited};
     rdb::Writer out{options, sink};
     rdb::write_payload(out, tag, dialect.version, [&](Saver& to) { ops.save(value, tag, to).finish(); });
     out.flush();
+    KEEL_TRY(out.status());
     cx.reply().bulk(sink.finish());
     return {};
 }
@@ -211,9 +219,9 @@ Status DumpCommands::dump(Context& cx) {
         cx.reply().null();
         return {};
     }
-    const Status replied = reply_payload(cx, *entry);
-    if (!replied) return Error{std::string{"ERR "}.append(replied.error().text())};
-    return {};
+    Status replied = reply_payload(cx, *entry);
+    if (replied || replied.error().text() == kNoMemoryForRead.text) return replied;
+    return Error{std::string{"ERR "}.append(replied.error().text())};
 }
 
 // RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]

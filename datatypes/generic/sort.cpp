@@ -86,9 +86,11 @@ Result<std::span<Item>> Sorting::run(Context& cx, const SortRequest& request, co
     const bool needs_order = value.type == Type::set && (request.destination || cx.caller->in_script);
     if (request.unordered && !needs_order) {
         take(value, window_of(type_ops(value.type).count(value), request.offset, request.count), request.descending);
+        KEEL_TRY(texts_.meter().status());
         return std::span<Item>{items_};
     }
     gather(value);
+    KEEL_TRY(texts_.meter().status());
     KEEL_TRY(request.alpha || request.unordered ? weigh_by_text(cx, request) : weigh_by_number(cx, request));
     put_in_order(request, value).finish();
     return sorted();
@@ -106,13 +108,14 @@ Steps Sorting::sort_by_elements(const SortRequest& request, ValueRef value, bool
             weigh(item, item.element->bytes(), is_logged);
         return true;
     };
-    items_.reserve(ops.count(value));
-    KEEL_AWAIT(ops.each_in_steps(value, add_with_weight));
+    if (!reserve(ops.count(value))) co_return;
+    for (Steps steps = ops.each_in_steps(value, add_with_weight); steps.step() && !texts_.meter().has_refused();)
+        co_await kEndOfStep;
     KEEL_AWAIT(put_in_order(request, value));
 }
 
 Steps Sorting::put_in_order(const SortRequest& request, const ValueRef& value) {
-    if (has_bad_weight_) return {};
+    if (has_bad_weight_ || texts_.meter().has_refused()) return {};
     const std::span<Item> items{items_};
     const Window window = window_of(items.size(), request.offset, request.count);
     window_ = items.subspan(window.first, window.count);
@@ -125,13 +128,19 @@ Steps Sorting::put_in_order(const SortRequest& request, const ValueRef& value) {
 }
 
 Result<std::span<Item>> Sorting::sorted() const {
+    KEEL_TRY(texts_.meter().status());
     if (has_bad_weight_) return errors::kScoresNotDouble;
     return window_;
 }
 
+bool Sorting::reserve(std::size_t count) {
+    if (!texts_.meter().add(count * sizeof(Item))) return false;
+    items_.reserve(count);
+    return true;
+}
+
 void Sorting::take(const ValueRef& value, Window window, bool descending) {
-    if (window.count == 0) return;
-    items_.reserve(window.count);
+    if (window.count == 0 || !reserve(window.count)) return;
     const TypeOps& ops = type_ops(value.type);
     std::size_t skip = window.first;
     const auto visit = [&](Bytes element, double) {
@@ -145,7 +154,7 @@ void Sorting::take(const ValueRef& value, Window window, bool descending) {
 
 void Sorting::gather(const ValueRef& value) {
     const TypeOps& ops = type_ops(value.type);
-    items_.reserve(ops.count(value));
+    if (!reserve(ops.count(value))) return;
     ops.each(value, [this](Bytes element, double) {
         add(element);
         return true;

@@ -47,8 +47,10 @@ struct Window {
 
 class Sorting {
   public:
+    explicit Sorting(ResultMeter meter) : texts_(meter) {}
+
     // The items that the request asks of the value, in order; they live as long as this. "ERR One or more scores can't
-    // be converted into double" if a weight is no number.
+    // be converted into double" if a weight is no number, and OOM if the meter refuses the copies.
     Result<std::span<Item>> run(Context& cx, const SortRequest& request, const ValueRef& value);
 
     // The same in steps, for a request without BY: the result is in sorted(). `request` must live as long.
@@ -58,6 +60,7 @@ class Sorting {
     [[nodiscard]] TextPool& texts() { return texts_; }
 
   private:
+    [[nodiscard]] bool reserve(std::size_t count);
     void take(const ValueRef& value, Window window, bool descending);
     void gather(const ValueRef& value);
     Steps put_in_order(const SortRequest& request, const ValueRef& value);

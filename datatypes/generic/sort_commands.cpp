@@ -97,9 +97,28 @@ Result<SortRequest> read_request(Context& cx, Dialect dialect, const KeyAccess& 
 
 // ---- Answering ----
 
+std::size_t element_bytes(std::span<const Item> items) {
+    std::size_t bytes = 0;
+    for (const Item& item : items) bytes += item.element->bytes().size();
+    return bytes;
+}
+
+// Whether there is room for so many more copies of the elements.
+Status check_copies(TextPool& texts, std::span<const Bytes> elements, std::size_t copies) {
+    constexpr std::size_t kHeaderBytes = 2;  // the least that a list adds to an element
+    KEEL_TRY(texts.meter().status());
+    if (!texts.is_large()) return {};
+    std::size_t bytes = 0;
+    for (const Bytes element : elements) bytes += kHeaderBytes + element.size();
+    return texts.meter().require(copies * bytes);
+}
+
 // What GET finds may be the same large value for each element: the reply, or the list that is stored, is bounded.
-Status show(Context& cx, const SortRequest& request, std::span<Item> items) {
+Status show(Context& cx, const SortRequest& request, std::span<Item> items, TextPool& texts) {
     if (request.gets.empty()) {
+        if (texts.is_large()) {
+            KEEL_TRY(texts.meter().require(element_bytes(items)));
+        }
         cx.reply().array(items.size());
         for (const Item& item : items) cx.reply().bulk(item.element->bytes());
         return {};
@@ -122,6 +141,7 @@ Status show(Context& cx, const SortRequest& request, std::span<Item> items) {
 
 // What is to be stored: elements, or what they stand for; nothing becomes an empty text.
 Result<std::vector<Bytes>> results(Context& cx, const SortRequest& request, std::span<Item> items, TextPool& texts) {
+    KEEL_TRY(texts.meter().require(items.size() * sizeof(Bytes)));
     std::vector<Bytes> out;
     if (request.gets.empty()) {
         out.reserve(items.size());
@@ -190,6 +210,7 @@ class PlainSort final : public Precomputation {
           value_(value),
           encodings_(cx.settings.encodings),
           is_logged_(cx.args.logged()),
+          sorting_(ResultMeter{cx, ResultMeter::Pace::sliced}),
           reply_(cx) {
         if (request_.destination) request_.destination = Bytes{};  // the arguments end before the steps
     }
@@ -226,6 +247,7 @@ class PlainSort final : public Precomputation {
   private:
     void put_out(std::span<const Item> items) {
         for (const Item& item : items) prefetch(item.element);
+        if (!sorting_.texts().meter().add(element_bytes(items))) return;
         if (!request_.destination) {
             for (const Item& item : items) reply_.reply().bulk(item.element->bytes());
             return;
@@ -266,20 +288,21 @@ Status answer(Context& cx, Dialect dialect) {
     if (entry != nullptr && type_ops(entry->type()).each == nullptr) return errors::kWrongType;
     if (const auto precomputed = take_precomputed<PlainSort>(cx); precomputed && precomputed->has_current_locale())
         return precomputed->answer(cx, request.destination);
-    Sorting sorting;
+    Sorting sorting{ResultMeter{cx}};
     std::span<Item> items;
     if (entry != nullptr) {
         KEEL_TRY(items, sorting.run(cx, request, entry->value()));
     }
 
-    if (!request.destination) return show(cx, request, items);
+    if (!request.destination) return show(cx, request, items, sorting.texts());
     KEEL_TRY(const std::vector<Bytes> elements, results(cx, request, items, sorting.texts()));
-    const ValueRef list = elements.empty() ? ValueRef{} : type_ops(Type::list).make(elements, cx.settings.encodings);
-    store(cx, Key{*request.destination}, list, elements.size());
     // In Redis and Valkey, the order of elements with equal text weights is unspecified.
     const bool has_unspecified_order = request.alpha && request.by && !request.unordered && !elements.empty();
-    if ((has_unspecified_order || may_read_shared_keys(cx, request)) && cx.effects.heard())
-        replicate_sorted(cx, *request.destination, elements);
+    const bool propagates_result = (has_unspecified_order || may_read_shared_keys(cx, request)) && cx.effects.heard();
+    KEEL_TRY(check_copies(sorting.texts(), elements, propagates_result ? 1 + kPropagatedCopies : 1));
+    const ValueRef list = elements.empty() ? ValueRef{} : type_ops(Type::list).make(elements, cx.settings.encodings);
+    store(cx, Key{*request.destination}, list, elements.size());
+    if (propagates_result) replicate_sorted(cx, *request.destination, elements);
     return {};
 }
 

@@ -15,6 +15,7 @@
 #include <memory>
 #include <vector>
 
+#include "datatypes/command/result_meter.h"
 #include "protocol/base/bytes.h"
 
 namespace keel::generic {
@@ -33,15 +34,27 @@ class Text {
     std::uint64_t position_;
 };
 
+// Once the meter has refused a text, those that need more memory are empty.
 class TextPool {
   public:
+    explicit TextPool(ResultMeter meter) : meter_(meter) {}
+
+    [[nodiscard]] ResultMeter& meter() { return meter_; }
+    [[nodiscard]] const ResultMeter& meter() const { return meter_; }
+    // Whether a second copy of the texts is worth measuring.
+    [[nodiscard]] bool is_large() const { return chunk_bytes_ > PoolRoom::kMinRequestBytes / 2; }
+
     const Text* add(Bytes bytes);
     // What strcoll compares texts by, as a text of its own: two of these are to be compared byte by byte.
     const Text* add_collated(const Text& text);
 
   private:
+    // Null if the meter refuses.
     char* take(std::size_t bytes);
+    static const Text* empty_text();
 
+    ResultMeter meter_;
+    std::size_t chunk_bytes_ = 0;
     std::vector<std::unique_ptr<char[]>> chunks_;
     char* at_ = nullptr;
     std::size_t left_ = 0;

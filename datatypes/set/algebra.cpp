@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "datatypes/command/precomputation.h"
+#include "datatypes/command/result_meter.h"
 #include "datatypes/core/lookups_in_steps.h"
 #include "datatypes/encodings/listpack_index.h"
 #include "datatypes/set/access.h"
@@ -105,6 +106,15 @@ Integers filter_first(const Sources& sources, Keep keep) {
 // visit(const Member&) for members of the result, until that returns false. max_count() bounds the size of the result.
 // In an intersection or difference of one pass, keeps() decides for a single member.
 // integers() returns the whole result instead, if all sets are intsets and merging them costs less.
+// Once its `meter` has refused a member, the walk is incomplete.
+
+// What a member needs in a hash table that is built or doubled.
+constexpr std::size_t kTableBytesPerMember = 16;
+
+// Whether a copy of the member fits in a set that has `count` already.
+bool admits(ResultMeter& meter, const Member& member, std::size_t count) {
+    return meter.add(member.text().size(), count * kTableBytesPerMember);
+}
 
 class Intersection {
   public:
@@ -114,9 +124,10 @@ class Intersection {
         return filter_first(sources, Keep::present);
     }
 
-    Intersection(Sources& sources, const Limits&) : sources_(sources) {
+    Intersection(Sources& sources, const Limits&, ResultMeter of_result) : meter(of_result), sources_(sources) {
         std::sort(sources.begin(), sources.end(), fewer_members);
     }
+    [[nodiscard]] static bool copies_members() { return false; }
     [[nodiscard]] static std::size_t passes() { return 1; }
     [[nodiscard]] const SetView& source(std::size_t) const { return sources_.front(); }
     [[nodiscard]] std::size_t max_count() const { return sources_.front().count(); }
@@ -132,6 +143,8 @@ class Intersection {
                                                   part);
     }
 
+    ResultMeter meter;
+
   private:
     std::span<const Source> sources_;
 };
@@ -146,11 +159,13 @@ class Union {
         return values;
     }
 
-    Union(Sources& sources, const Limits& limits) : sources_(sources), limits_(limits) {
+    Union(Sources& sources, const Limits& limits, ResultMeter of_result)
+        : meter(of_result), sources_(sources), limits_(limits) {
         constexpr std::size_t kFewSets = 4;
         std::sort(sources.begin(), sources.end(), more_members);
         if (sources.size() > kFewSets) seen.emplace();
     }
+    [[nodiscard]] bool copies_members() const { return seen.has_value(); }
     [[nodiscard]] std::size_t passes() const { return sources_.size(); }
     [[nodiscard]] const SetView& source(std::size_t pass) const { return sources_[pass]; }
     [[nodiscard]] std::size_t max_count() const { return total_count(sources_); }
@@ -158,10 +173,13 @@ class Union {
     template <typename F>
     bool run(std::size_t pass, Segments part, F&& visit) {
         if (!seen) return each_without(sources_[pass], part, sources_.first(pass), visit);
-        const auto visit_new = [&](const Member& member) { return !seen->add(member, limits_) || visit(member); };
+        const auto visit_new = [&](const Member& member) {
+            return admits(meter, member, seen->count()) && (!seen->add(member, limits_) || visit(member));
+        };
         return sources_[pass].each_looked_up_in(seen->view(), visit_new, part);
     }
 
+    ResultMeter meter;
     std::optional<Set> seen;  // of many sets: the result so far
 
   private:
@@ -178,12 +196,13 @@ class Difference {
         return filter_first(sources, Keep::absent);
     }
 
-    Difference(Sources& sources, const Limits& limits)
-        : first_(sources.front()), others_(std::span{sources}.subspan(1)), limits_(limits) {
+    Difference(Sources& sources, const Limits& limits, ResultMeter of_result)
+        : meter(of_result), first_(sources.front()), others_(std::span{sources}.subspan(1)), limits_(limits) {
         if (std::ranges::any_of(others_, [this](const SetView& set) { return set.is(first_); })) first_ = {};
         std::sort(sources.begin() + 1, sources.end(), more_members);
         if (joining_pays()) joined_.emplace();
     }
+    [[nodiscard]] bool copies_members() const { return joined_.has_value(); }
     [[nodiscard]] std::size_t passes() const { return joined_ ? others_.size() + 1 : 1; }
     [[nodiscard]] const SetView& source(std::size_t pass) const { return pass + 1 < passes() ? others_[pass] : first_; }
     [[nodiscard]] std::size_t max_count() const { return first_.count(); }
@@ -193,9 +212,13 @@ class Difference {
     bool run(std::size_t pass, Segments part, F&& visit) {
         if (!joined_) return each_without(first_, part, others_, visit);
         if (pass == others_.size()) return each_without(first_, part, std::array{Source{joined_->view(), 0}}, visit);
-        const auto join = [this](const Member& member) { return joined_->add(member, limits_), true; };
+        const auto join = [this](const Member& member) {
+            return admits(meter, member, joined_->count()) && (joined_->add(member, limits_), true);
+        };
         return others_[pass].each_looked_up_in(joined_->view(), join, part);
     }
+
+    ResultMeter meter;
 
   private:
     // Whether one look-up for each member, and making what it looks into, is less than a look-up in every set.
@@ -252,7 +275,7 @@ template <class Walk>
 class Combination final : public Precomputation {
   public:
     Combination(const Context& cx, Sources sources, Goal goal)
-        : sources_(std::move(sources)), walk_(sources_, Limits{cx.settings}) {
+        : sources_(std::move(sources)), walk_(sources_, Limits{cx.settings}, ResultMeter{cx, ResultMeter::Pace::sliced}) {
         if (goal == Goal::reply) reply.emplace(cx);
         if (goal == Goal::store) result.emplace(walk_, Limits{cx.settings});
     }
@@ -266,14 +289,15 @@ class Combination final : public Precomputation {
     Steps compute() override {
         const auto take = [this](const Member& member) {
             ++count;
-            if (result) result->add(member);
-            if (reply) member.write_to(reply->reply());
+            if (result && fits(member)) result->add(member);
+            if (reply && fits(member)) member.write_to(reply->reply());
             return true;
         };
         for (std::size_t pass = 0; pass < walk_.passes(); ++pass) {
             for (std::uint64_t from = 0; from < walk_.source(pass).segments(); from += kSegmentsPerStep) {
                 const Segments part{from, from + kSegmentsPerStep};
                 KEEL_AWAIT(run_part(pass, part, take));
+                if (walk_.meter.has_refused()) co_return;
                 if (result) KEEL_AWAIT(result->make_room());
                 co_await kEndOfStep;
             }
@@ -281,7 +305,16 @@ class Combination final : public Precomputation {
         if (result) KEEL_AWAIT(result->flush());
     }
 
+    [[nodiscard]] Status status() const { return walk_.meter.status(); }
+
   private:
+    // Short members add too little in one slice to be worth metering.
+    bool fits(const Member& member) {
+        constexpr std::size_t kShortMemberBytes = 256;
+        const std::size_t bytes = member.text().size();
+        return bytes <= kShortMemberBytes || walk_.meter.add(bytes);
+    }
+
     template <typename Take>
     Steps run_part(std::size_t pass, Segments part, Take take) {
         if constexpr (!std::is_same_v<Walk, Union>) {
@@ -320,6 +353,23 @@ std::unique_ptr<Precomputation> plan_show(Context& cx, PrecomputationInputs& inp
     return plan_walk<Walk>(cx, inputs, cx.args.left(), Goal::reply);
 }
 
+// The reply is written apart from the client's output, so that an error can still replace it.
+template <class Walk>
+Status show_unless_refused(Context& cx, Walk& walk) {
+    PrecomputedReply members{cx};
+    std::size_t count = 0;
+    walk_at_once(walk, [&](const Member& member) {
+        if (!walk.meter.add(member.text().size())) return false;
+        member.write_to(members.reply());
+        ++count;
+        return true;
+    });
+    KEEL_TRY(walk.meter.status());
+    cx.reply().set(count);
+    members.send(cx.reply());
+    return {};
+}
+
 // SINTER key [key ...], SUNION ..., SDIFF ...
 template <class Walk>
 Status show(Context& cx) {
@@ -331,13 +381,15 @@ Status show(Context& cx) {
         return {};
     }
     if (const auto precomputed = take_precomputed<Combination<Walk>>(cx)) {
+        KEEL_TRY(precomputed->status());
         cx.reply().set(precomputed->count);
         precomputed->reply->send(cx.reply());
         return {};
     }
+    Walk walk{sources, Limits{cx.settings}, ResultMeter{cx}};
+    if (walk.copies_members()) return show_unless_refused(cx, walk);
     std::size_t count = 0;
     DeferredLength length = cx.reply().deferred_set();
-    Walk walk{sources, Limits{cx.settings}};
     walk_at_once(walk, [&](const Member& member) {
         member.write_to(cx.reply());
         ++count;
@@ -369,13 +421,20 @@ Set set_of(const Integers& values, const Limits& limits) {
 }
 
 template <class Walk>
-Set build_result(Context& cx, Sources& sources) {
+Result<Set> build_result(Context& cx, Sources& sources) {
     const Limits limits{cx.settings};
     if (const auto values = Walk::integers(sources)) return set_of(*values, limits);
-    if (const auto precomputed = take_precomputed<Combination<Walk>>(cx)) return precomputed->result->finish();
-    Walk walk{sources, limits};
+    if (const auto precomputed = take_precomputed<Combination<Walk>>(cx)) {
+        KEEL_TRY(precomputed->status());
+        return precomputed->result->finish();
+    }
+    Walk walk{sources, limits, ResultMeter{cx}};
     ResultBuilder<Walk> result{walk, limits};
-    walk_at_once(walk, [&result](const Member& member) { return result.add(member), true; });
+    std::size_t count = 0;
+    walk_at_once(walk, [&](const Member& member) {
+        return admits(walk.meter, member, ++count) && (result.add(member), true);
+    });
+    KEEL_TRY(walk.meter.status());
     return result.finish();
 }
 
@@ -390,7 +449,7 @@ template <class Walk>
 Status store(Context& cx, Event event) {
     const Key destination = cx.next_key();
     KEEL_TRY(Sources sources, read_sources(cx, cx.args.left()));
-    Set result = build_result<Walk>(cx, sources);
+    KEEL_TRY(Set result, build_result<Walk>(cx, sources));
     const std::size_t count = result.count();
     put_result(cx, destination, result, event);
     cx.reply().integer(static_cast<std::int64_t>(count));
@@ -446,10 +505,12 @@ Status count_members(Context& cx) {
     if (const auto values = request.limit == 0 ? Walk::integers(sources) : std::nullopt) {
         count = values->size();
     } else if (const auto precomputed = take_precomputed<Combination<Walk>>(cx)) {
+        KEEL_TRY(precomputed->status());
         count = precomputed->count;
     } else {
-        Walk walk{sources, Limits{cx.settings}};
+        Walk walk{sources, Limits{cx.settings}, ResultMeter{cx}};
         walk_at_once(walk, [&](const Member&) { return ++count != request.limit; });
+        KEEL_TRY(walk.meter.status());
     }
     cx.reply().integer(static_cast<std::int64_t>(count));
     return {};

@@ -39,6 +39,11 @@ std::uint32_t fill_strips(Bytes a, Bytes b, F&& visit) {
 
 }  // namespace
 
+std::size_t lcs_scratch_bytes(Bytes a, Bytes b, bool with_ranges) {
+    const std::size_t strips = with_ranges ? (b.size() + kStripColumns - 1) / kStripColumns : 0;
+    return a.size() * (1 + strips * sizeof(std::uint64_t));
+}
+
 std::uint32_t lcs_length(Bytes a, Bytes b) {
     return fill_strips(a, b, [](std::uint64_t) {});
 }

@@ -36,4 +36,7 @@ struct SharedRange {
 // long, the one that Redis gives.
 [[nodiscard]] std::vector<SharedRange> lcs_ranges(Bytes a, Bytes b);
 
+// The temporary memory of lcs_ranges(), or of lcs_length().
+[[nodiscard]] std::size_t lcs_scratch_bytes(Bytes a, Bytes b, bool with_ranges);
+
 }  // namespace keel::string

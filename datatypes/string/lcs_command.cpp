@@ -6,6 +6,7 @@
 
 #include "conf/settings/clients.h"
 #include "datatypes/command/context.h"
+#include "datatypes/command/result_meter.h"
 #include "datatypes/string/families.h"
 #include "datatypes/string/lcs.h"
 
@@ -97,6 +98,7 @@ Status lcs(Context& cx) {
     const Bytes a = a_entry != nullptr ? a_entry->text(a_scratch) : Bytes{};
     const Bytes b = b_entry != nullptr ? b_entry->text(b_scratch) : Bytes{};
     KEEL_TRY(check_size(cx, a, b));
+    KEEL_TRY(ResultMeter{cx}.require(lcs_scratch_bytes(a, b, !options.length)));
 
     if (options.length) {
         cx.reply().integer(lcs_length(a, b));

@@ -26,7 +26,7 @@ Collector::~Collector() {
 Member* Collector::find_or_add(Bytes text, std::uint64_t hash, double score) {
     if (Member* present = table_.find(text, hash)) return present;
     add(text, score);
-    table_.insert(members_.back(), hash);
+    if (!meter_.has_refused()) table_.insert(members_.back(), hash);
     return nullptr;
 }
 

@@ -10,21 +10,24 @@
 #include <span>
 #include <vector>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/zset/zset.h"
 
 namespace keel::zset {
 
 class Collector {
   public:
-    explicit Collector(std::size_t expected = 0) { members_.reserve(expected); }
+    explicit Collector(std::size_t expected = 0, ResultMeter meter = {}) : meter_(meter) { members_.reserve(expected); }
     Collector(const Collector&) = delete;
     Collector& operator=(const Collector&) = delete;
     ~Collector();
 
     void reserve(std::size_t members) { members_.reserve(members); }
 
-    // Adds a member that is not present.
+    // Adds a member that is not present, unless the meter refuses it. The result is then incomplete.
     void add(Bytes text, double score) {
+        constexpr std::size_t kIndexBytes = 40;  // of a member, for sorting, the hash table and the skiplist
+        if (!meter_.add(text.size(), members_.size() * kIndexBytes)) return;
         member_bytes_ += Member::allocated_bytes_for(text);
         members_.push_back(Member::make(text, score));
         longest_ = std::max(longest_, text.size());
@@ -35,6 +38,9 @@ class Collector {
     [[nodiscard]] Member* find_or_add(Bytes text, std::uint64_t hash, double score);
     // The members that find_or_add() added.
     [[nodiscard]] const Table<MemberTraits>& table() const { return table_; }
+
+    [[nodiscard]] ResultMeter& meter() { return meter_; }
+    [[nodiscard]] std::size_t member_bytes() const { return member_bytes_; }
 
     // Puts members() in the order of their scores, then lexicographically.
     Steps sort();
@@ -66,6 +72,7 @@ class Collector {
     Steps index();
     Steps build_big();
 
+    ResultMeter meter_;
     std::vector<Member*> members_;
     Table<MemberTraits> table_;
     SkipList order_;

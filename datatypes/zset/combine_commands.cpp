@@ -271,11 +271,21 @@ std::optional<double> common_score(const Request& request, Bytes member, double 
     return all;
 }
 
+std::size_t text_bytes(std::span<Member* const> members) {
+    std::size_t bytes = 0;
+    for (const Member* member : members) bytes += member->text().size();
+    return bytes;
+}
+
 // A union, intersection or difference, computed in steps or at once.
 class Combination final : public Precomputation {
   public:
-    Combination(const Context& cx, Request request, const CombineDialect& dialect)
-        : request_(std::move(request)), dialect_(dialect), limits_(limits_of(cx.settings)) {}
+    Combination(const Context& cx, Request request, const CombineDialect& dialect, ResultMeter meter)
+        : request_(std::move(request)),
+          dialect_(dialect),
+          limits_(limits_of(cx.settings)),
+          result_(0, meter),
+          copies_(0, meter) {}
 
     // An upper bound of the members that it visits.
     [[nodiscard]] std::uint64_t estimated_ns() const override {
@@ -287,13 +297,22 @@ class Combination final : public Precomputation {
     void write_reply_ahead(const Context& cx) { reply_.emplace(cx); }
 
     Steps compute() override {
-        KEEL_AWAIT(combine());
+        for (Steps steps = combine(); steps.step() && !is_refused();) co_await kEndOfStep;
+        if (is_refused()) co_return;
         if (dialect_.stores) {
             KEEL_AWAIT(result_.build(limits_));
         } else if (!dialect_.counts) {
             KEEL_AWAIT(result_.sort());
             if (reply_) KEEL_AWAIT(write_members(reply_->reply()));
         }
+    }
+
+    // Whether the result is complete, and there is room for the copies that are still to be made.
+    [[nodiscard]] Status check_room(const Context& cx) {
+        if (is_refused()) return kNoMemoryForRead;
+        if (!dialect_.stores) return reply_ ? Status{} : result_.meter().require(result_.member_bytes());
+        if (request_.aggregate != Aggregate::count || !cx.effects.heard()) return {};
+        return result_.meter().require(kPropagatedCopies * result_.member_bytes());
     }
 
     void reply(Reply& out) {
@@ -308,6 +327,8 @@ class Combination final : public Precomputation {
   private:
     [[nodiscard]] const Input& first() const { return request_.inputs[0]; }
     [[nodiscard]] std::span<const Input> others() const { return std::span{request_.inputs}.subspan(1); }
+
+    [[nodiscard]] bool is_refused() { return result_.meter().has_refused() || copies_.meter().has_refused(); }
 
     Steps combine() {
         if (dialect_.kind == Kind::join) return join_all(request_.inputs, request_.aggregate, result_);
@@ -378,11 +399,12 @@ class Combination final : public Precomputation {
 
     [[nodiscard]] Member* find_copy(Bytes member) const { return copies_.table().find(member, hash_bytes(member)); }
 
-    Steps write_members(Reply& out) const {
+    Steps write_members(Reply& out) {
         constexpr std::size_t kWrittenPerStep = 128;
         return for_parts(result_.members().size(), kWrittenPerStep, [this, &out](std::size_t from, std::size_t to) {
             const auto part = result_.members().subspan(from, to - from);
             for (const Member* member : part) prefetch(member);
+            if (reply_ && !result_.meter().add(text_bytes(part))) return;
             for (const Member* member : part) show_member(out, member->text(), member->score(), request_.with_scores);
         });
     }
@@ -408,7 +430,8 @@ std::unique_ptr<Precomputation> plan_combination(Context& cx, PrecomputationInpu
     if (kDialect.stores) cx.args.skip(1);
     Result<Request> request = read_request(cx, kDialect, [&inputs](const Key& key) { return inputs.read(key); });
     if (!request || request->limit != 0) return nullptr;  // with a LIMIT it usually ends early
-    auto combination = std::make_unique<Combination>(cx, std::move(*request), kDialect);
+    const ResultMeter meter{cx, ResultMeter::Pace::sliced};
+    auto combination = std::make_unique<Combination>(cx, std::move(*request), kDialect, meter);
     if (!kDialect.stores) combination->write_reply_ahead(cx);
     return combination;
 }
@@ -425,8 +448,9 @@ Status run_combination(Context& cx, const CombineDialect& dialect) {
     KEEL_TRY(Request request, read_request(cx, dialect));
     const auto precomputed = take_precomputed<Combination>(cx);
     std::optional<Combination> at_once;
-    if (!precomputed) at_once.emplace(cx, std::move(request), dialect).compute().finish();
+    if (!precomputed) at_once.emplace(cx, std::move(request), dialect, ResultMeter{cx}).compute().finish();
     Combination& combination = precomputed ? *precomputed : *at_once;
+    KEEL_TRY(combination.check_room(cx));
     if (target)
         store_combination(cx, *target, combination, dialect.kind);
     else

@@ -274,13 +274,14 @@ struct Hit {
 // What was found; once as many as are wanted, the best of it.
 class Hits {
   public:
-    explicit Hits(const GeoQuery& query) : query_(query) {}
+    Hits(const GeoQuery& query, ResultMeter& meter) : query_(query), meter_(meter) {}
 
-    // False: no more are wanted.
+    // False: no more are wanted, or the meter has refused.
     bool add(double distance, double score, Spot spot) {
         const Hit hit{distance, score, spot, turn_++};
         const Better better{query_.order};
         if (query_.count == 0 || hits_.size() < query_.count) {
+            if (hits_.size() == hits_.capacity() && !meter_.add(2 * hits_.size() * sizeof(Hit))) return false;
             hits_.push_back(hit);
             if (hits_.size() != query_.count) return true;
             if (query_.any) return false;
@@ -308,13 +309,14 @@ class Hits {
     };
 
     const GeoQuery& query_;
+    ResultMeter& meter_;
     std::vector<Hit> hits_;
     std::size_t turn_ = 0;
 };
 
-std::vector<Hit> search(const ZSetView& set, const GeoQuery& query) {
+std::vector<Hit> search(const ZSetView& set, const GeoQuery& query, ResultMeter& meter) {
     const geo::Area& area = *query.area;
-    Hits hits{query};
+    Hits hits{query, meter};
     // A packed set is walked whole.
     const auto intervals = set.is_big() ? area.cover() : std::vector<Interval>{{0, geo::kScoreEnd}};
     set.each_in(intervals, [&](double score, Spot spot) {
@@ -325,8 +327,8 @@ std::vector<Hit> search(const ZSetView& set, const GeoQuery& query) {
 }
 
 // Redis and Valkey propagate COUNT ANY as it is, so a replay has to select the members that they selected.
-std::vector<Hit> search_in_redis_order(const ZSetView& set, const GeoQuery& query) {
-    Hits hits{query};
+std::vector<Hit> search_in_redis_order(const ZSetView& set, const GeoQuery& query, ResultMeter& meter) {
+    Hits hits{query, meter};
     bool wants_more = true;
     for (const Interval& cell : query.area->cells_in_redis_order()) {
         set.each_in({&cell, 1}, [&](double score, Spot spot) {
@@ -352,19 +354,25 @@ void show_hits(Reply& reply, const ZSetView& set, const GeoQuery& query, const s
     }
 }
 
-void store_hits(Context& cx, const ZSetView& set, const GeoQuery& query, const std::vector<Hit>& hits, Event event) {
-    Collector found{hits.size()};
+Status store_hits(Context& cx, const ZSetView& set, const GeoQuery& query, const std::vector<Hit>& hits, Event event) {
+    Collector found{hits.size(), ResultMeter{cx}};
     for (const Hit& hit : hits) {
         packed::Scratch scratch;
         const Bytes member = set.text(hit.spot, scratch);
         found.add(member, query.store_distances ? hit.distance / query.unit : hit.score);
     }
-    store_result(cx, *query.target, std::move(found).finish(limits_of(cx.settings)), event);
-    if (hits.size() > 1) cx.effects.count(hits.size() - 1);
+    KEEL_TRY(found.meter().status());
     // Redis lacks BYPOLYGON, and with COUNT another server can select other members (ANY, equal distances).
     const bool limited = query.any || (query.count != 0 && hits.size() == query.count);
-    if ((limited || query.area->is_polygon()) && cx.effects.dirty() != 0)
+    const bool propagates_result = (limited || query.area->is_polygon()) && cx.effects.heard();
+    if (propagates_result) {
+        KEEL_TRY(found.meter().require(kPropagatedCopies * found.member_bytes()));
+    }
+    store_result(cx, *query.target, std::move(found).finish(limits_of(cx.settings)), event);
+    if (hits.size() > 1) cx.effects.count(hits.size() - 1);
+    if (propagates_result && cx.effects.dirty() != 0)
         replicate_result(cx, query.target->text, cx.db().peek(*query.target));
+    return {};
 }
 
 Status find(Context& cx, const GeoDialect& dialect) {
@@ -378,11 +386,12 @@ Status find(Context& cx, const GeoDialect& dialect) {
     KEEL_TRY(const ZSetView set, read_set(cx, key));
     KEEL_TRY(const GeoQuery query, Reader(cx, dialect, set).read(target));
     const bool as_peer = query.any && replays_peer(cx);
-    const std::vector<Hit> hits = as_peer ? search_in_redis_order(set, query) : search(set, query);
+    ResultMeter meter{cx};
+    const std::vector<Hit> hits = as_peer ? search_in_redis_order(set, query, meter) : search(set, query, meter);
+    KEEL_TRY(meter.status());
     if (query.target)
-        store_hits(cx, set, query, hits, dialect.stores ? events::kGeoSearchStore : events::kGeoRadiusStore);
-    else
-        show_hits(cx.reply(), set, query, hits);
+        return store_hits(cx, set, query, hits, dialect.stores ? events::kGeoSearchStore : events::kGeoRadiusStore);
+    show_hits(cx.reply(), set, query, hits);
     return {};
 }
 

@@ -146,11 +146,12 @@ Status zrangestore(Context& cx) {
     KEEL_TRY(read_query(cx.args, {.stores = true}, query));
     KEEL_TRY(const ZSetView set, read_set(cx, source));
     const Run run = run_of(set, query);
-    Collector taken{run.count};
+    Collector taken{run.count, ResultMeter{cx}};
     set.each(run, [&taken](Bytes member, double score) {
         taken.add(member, score);
-        return true;
+        return !taken.meter().has_refused();
     });
+    KEEL_TRY(taken.meter().status());
     store_result(cx, target, std::move(taken).finish(limits_of(cx.settings)), events::kZRangeStore);
     return {};
 }

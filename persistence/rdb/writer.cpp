@@ -134,13 +134,12 @@ bool Writer::put_squeezed(Bytes text) {
         squeezed_ = std::make_unique_for_overwrite<char[]>(squeezed_room_);
     }
     const std::size_t bytes = lzf_encode(text, squeezed_.get(), most);
-    if (bytes == 0) return false;
-    squeezed_string({squeezed_.get(), bytes}, text.size());
+    if (bytes != 0) squeezed_string({squeezed_.get(), bytes}, text.size());
     if (squeezed_room_ > kRoom) {  // not kept for one large string
         squeezed_.reset();
         squeezed_room_ = 0;
     }
-    return true;
+    return bytes != 0;
 }
 
 void Writer::squeezed_string(Bytes lzf, std::size_t bytes) {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """`memory-limit` and the pool of memory that is not data. test_memory_limit.py has the loads that run in a cgroup."""
 import contextlib
+import random
 import re
 
 import pytest
@@ -302,6 +303,63 @@ def test_a_client_that_is_closed_for_its_reply_is_counted(start):
     with pytest.raises(DISCONNECTED):
         memory_loads.huge_exec(target)
     assert memory(target.client(), "memory_closed_clients") == 1
+
+
+# ---- Commands whose result or scratch space is as large as their input
+
+TIGHT = {"memory-limit": "96mb", "maxmemory": "64mb", "save": ""}
+EVERYWHERE = ("FROMLONLAT", 0, 0, "BYRADIUS", 10, "km")
+
+
+def member_of(number, size=20_000):
+    return b"%08d" % number + random.Random(number).randbytes(size)
+
+
+def refuses(c, *command):
+    """Runs the command alone, in a transaction and in a script, which must all fail without storing anything."""
+    replies = [c(*command)]
+    assert (c("MULTI"), c(*command)) == ("OK", "QUEUED")
+    replies += c("EXEC") + [c("EVAL", "return redis.call(unpack(ARGV))", 0, *command)]
+    assert c("GET", "target") == b"old"
+    return all(isinstance(reply, Error) and re.match("OOM .*memory-limit", reply) for reply in replies)
+
+
+@pytest.mark.parametrize("add, refused, fitting", [
+    (("GEOADD", "large", 0, 0),
+     [("ZRANGESTORE", "target", "large", 0, -1), ("ZUNIONSTORE", "target", 1, "large"), ("ZUNION", 1, "large"),
+      ("ZINTERSTORE", "target", 1, "large"), ("ZDIFFSTORE", "target", 2, "large", "none"),
+      ("GEOSEARCHSTORE", "target", "large", *EVERYWHERE)],
+     [(("ZRANGESTORE", "target", "large", 0, 199), 200), (("ZINTERCARD", 2, "large", "large"), 2500),
+      (("GEOSEARCHSTORE", "target", "large", *EVERYWHERE, "COUNT", 100), 100)]),
+    (("SADD", "large"),
+     [("SUNIONSTORE", "target", "large"), ("SINTERSTORE", "target", "large"), ("SDIFFSTORE", "target", "large", "none"),
+      ("SUNION", "large", *"abcd"), ("SUNIONCARD", 5, "large", *"abcd")],
+     [(("SUNIONCARD", 2, "large", "large"), 2500), (("SDIFFSTORE", "target", "large", "large"), 0)]),
+    (("RPUSH", "large"),
+     [("SORT", "large", "ALPHA"), ("SORT", "large", "ALPHA", "STORE", "target"), ("SORT", "large", "BY", "weight:*"),
+      ("SORT", "large", "BY", "nosort", "STORE", "target"), ("DUMP", "large")],
+     [(("SORT", "large", "BY", "nosort", "LIMIT", 0, 200, "STORE", "target"), 200)]),
+], ids=["sorted set", "set", "list"])
+def test_a_result_that_does_not_fit_is_refused(start, add, refused, fitting):
+    with start(TIGHT).client() as c:
+        for number in range(2500):
+            assert not isinstance(c(*add, member_of(number)), Error)
+        assert c("SET", "target", "old") == "OK"
+        for command in refused:
+            assert refuses(c, *command), command
+        for command, reply in fitting:
+            wait_for(lambda: c(*command) == reply)  # refused results are freed in the background
+
+
+def test_dump_and_lcs_of_a_large_string_are_refused_unless_they_fit(start):
+    with start(TIGHT).client() as c:
+        assert c("MSET", "target", "old", "short", "x") == "OK"
+        assert c("SETRANGE", "large", 50 * MB - 1, "x") == 50 * MB
+        assert len(c("DUMP", "large")) < 2 * MB
+        for number in range(50):
+            assert c("SETRANGE", "large", number * MB, member_of(number, MB - 8)) == 50 * MB
+        assert refuses(c, "DUMP", "large")
+        assert refuses(c, "LCS", "large", "short")
 
 
 # ---- redis-py, which sends a whole pipeline before it reads
