@@ -52,10 +52,22 @@ class ResultMeter {
 
     bool check(std::size_t bytes, std::size_t later_bytes);
 
-    std::int64_t unchecked_bytes_ = std::numeric_limits<std::int64_t>::max();  // what may be added before the next check
+    std::int64_t unchecked_bytes_ =
+        std::numeric_limits<std::int64_t>::max();  // what may be added before the next check
     std::uint64_t overdrawn_bytes_ = 0;
     Pace pace_ = Pace::at_once;
     bool has_refused_ = false;
 };
+
+enum class PopOrder : std::uint8_t { first, last, random };
+
+Status check_counted_pop(const Context& cx, const Entry& entry, std::uint64_t count, PopOrder order);
+
+// Refuses to pop `count` elements whose reply does not fit: the client would be closed, and the elements lost.
+inline Status check_pop(const Context& cx, const Entry& entry, std::int64_t count, PopOrder order) {
+    if (count <= 1) [[likely]]
+        return {};
+    return check_counted_pop(cx, entry, static_cast<std::uint64_t>(count), order);
+}
 
 }  // namespace keel

@@ -7,6 +7,7 @@
 // Log and replicas get what was done to the one list: LPOP or RPOP, with a count for LMPOP and BLMPOP.
 #include <algorithm>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/list/families.h"
 #include "datatypes/list/handler.h"
 #include "protocol/base/number.h"
@@ -80,7 +81,8 @@ Result<MultiPop> read_multi_pop(Args& args) {
     return out;
 }
 
-void apply_multi_pop(Context& cx, const Found& found, const MultiPop& request) {
+Status apply_multi_pop(Context& cx, const Found& found, const MultiPop& request) {
+    KEEL_TRY(check_pop(cx, *found.entry, request.count, request.end == End::head ? PopOrder::first : PopOrder::last));
     const auto count = std::min(static_cast<std::size_t>(request.count), list_of(cx, found.entry).count());
     cx.reply().array(2);
     cx.reply().bulk(found.key.text);
@@ -88,16 +90,15 @@ void apply_multi_pop(Context& cx, const Found& found, const MultiPop& request) {
     std::array<char, 24> scratch;
     const Bytes count_word{scratch.data(), write_integer(scratch.data(), static_cast<std::int64_t>(count))};
     cx.effects.replicate_as(cx.db().index(), {pop_word(request.end), found.key.text, count_word});
+    return {};
 }
 
 // LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]
 Status lmpop(Context& cx) {
     KEEL_TRY(const MultiPop request, read_multi_pop(cx.args));
     KEEL_TRY(const std::optional<Found> found, first_list(cx, request.keys));
-    if (found)
-        apply_multi_pop(cx, *found, request);
-    else
-        cx.reply().null_array();
+    if (found) return apply_multi_pop(cx, *found, request);
+    cx.reply().null_array();
     return {};
 }
 
@@ -108,8 +109,7 @@ Status blmpop(Context& cx) {
     KEEL_TRY(const std::int64_t timeout_ms, parse_timeout_seconds(timeout));
     KEEL_TRY(const std::optional<Found> found, first_list(cx, request.keys));
     if (!found) return cx.wait({.keys = request.keys, .type = Type::list, .timeout_ms = timeout_ms});
-    apply_multi_pop(cx, *found, request);
-    return {};
+    return apply_multi_pop(cx, *found, request);
 }
 
 // ---- Rows ----

@@ -5,6 +5,7 @@
 //     LPUSH RPUSH LPUSHX RPUSHX LPOP RPOP LLEN
 #include <algorithm>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/list/families.h"
 #include "datatypes/list/handler.h"
 #include "protocol/base/number.h"
@@ -53,6 +54,7 @@ Status pop(Context& cx, End end) {
     } else if (count == 0) {
         cx.reply().empty_array();
     } else {
+        KEEL_TRY(check_pop(cx, *entry, count, end == End::head ? PopOrder::first : PopOrder::last));
         pop_values(cx, key, entry, end, static_cast<std::size_t>(count), counted);
     }
     return {};

@@ -275,7 +275,8 @@ template <class Walk>
 class Combination final : public Precomputation {
   public:
     Combination(const Context& cx, Sources sources, Goal goal)
-        : sources_(std::move(sources)), walk_(sources_, Limits{cx.settings}, ResultMeter{cx, ResultMeter::Pace::sliced}) {
+        : sources_(std::move(sources)),
+          walk_(sources_, Limits{cx.settings}, ResultMeter{cx, ResultMeter::Pace::sliced}) {
         if (goal == Goal::reply) reply.emplace(cx);
         if (goal == Goal::store) result.emplace(walk_, Limits{cx.settings});
     }
@@ -431,9 +432,8 @@ Result<Set> build_result(Context& cx, Sources& sources) {
     Walk walk{sources, limits, ResultMeter{cx}};
     ResultBuilder<Walk> result{walk, limits};
     std::size_t count = 0;
-    walk_at_once(walk, [&](const Member& member) {
-        return admits(walk.meter, member, ++count) && (result.add(member), true);
-    });
+    walk_at_once(
+        walk, [&](const Member& member) { return admits(walk.meter, member, ++count) && (result.add(member), true); });
     KEEL_TRY(walk.meter.status());
     return result.finish();
 }

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "datatypes/command/request_budget.h"
+#include "datatypes/command/result_meter.h"
 #include "datatypes/set/access.h"
 #include "datatypes/set/families.h"
 #include "protocol/base/number.h"
@@ -83,6 +84,9 @@ Status spop(Context& cx) {
     Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::set));
     if (one) return pop_one(cx, key, entry);
+    if (entry != nullptr) {
+        KEEL_TRY(check_pop(cx, *entry, count, PopOrder::random));
+    }
 
     const auto wanted = static_cast<std::size_t>(count);
     if (entry == nullptr || wanted == 0)

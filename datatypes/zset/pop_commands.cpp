@@ -7,6 +7,7 @@
 // What several keys and waiting decide is replicated in plain words: ZPOPMIN or ZPOPMAX of the key that had members.
 #include <limits>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/store.h"
 #include "protocol/base/number.h"
@@ -62,6 +63,8 @@ std::size_t pop(Context& cx, const Key& key, Entry* entry, End end, std::uint64_
     return taken;
 }
 
+PopOrder order_of(End end) { return end == End::max ? PopOrder::last : PopOrder::first; }
+
 Bytes name_of(End end) { return end == End::max ? "ZPOPMAX" : "ZPOPMIN"; }
 
 // ---- One key, at once ----
@@ -80,6 +83,7 @@ Status pop_now(Context& cx, End end) {
         cx.reply().empty_array();
         return {};
     }
+    KEEL_TRY(check_pop(cx, *entry, count.value_or(1), order_of(end)));
     const bool in_pairs = count.has_value() && cx.reply().protocol() == 3;
     pop(cx, key, entry, end, static_cast<std::uint64_t>(count.value_or(1)), in_pairs ? Shape::pairs : Shape::flat);
     return {};
@@ -161,23 +165,23 @@ Result<ManyPop> read_many_pop(Args& args) {
     return out;
 }
 
-void pop_many(Context& cx, const ManyPop& wanted, const FirstFound& found) {
+Status pop_many(Context& cx, const ManyPop& wanted, const FirstFound& found) {
+    KEEL_TRY(check_pop(cx, *found.entry, wanted.count, order_of(wanted.end)));
     const Key key{cx.args.words()[found.word]};
     const std::size_t taken =
         pop(cx, key, found.entry, wanted.end, static_cast<std::uint64_t>(wanted.count), Shape::of_key);
     char digits[kIntegerChars];
     cx.effects.replicate_as(cx.db().index(),
                             {name_of(wanted.end), key.text, Bytes{digits, write_unsigned(digits, taken)}});
+    return {};
 }
 
 // ZMPOP numkeys key [key ...] MIN | MAX [COUNT count]
 Status zmpop(Context& cx) {
     KEEL_TRY(const ManyPop wanted, read_many_pop(cx.args));
     KEEL_TRY(const FirstFound found, first_set(cx, wanted.first, wanted.keys));
-    if (found.entry == nullptr)
-        cx.reply().null_array();
-    else
-        pop_many(cx, wanted, found);
+    if (found.entry != nullptr) return pop_many(cx, wanted, found);
+    cx.reply().null_array();
     return {};
 }
 
@@ -191,8 +195,7 @@ Status bzmpop(Context& cx) {
         return cx.wait(
             {.keys = cx.args.words().subspan(wanted.first, wanted.keys), .type = Type::zset, .timeout_ms = timeout_ms});
     }
-    pop_many(cx, wanted, found);
-    return {};
+    return pop_many(cx, wanted, found);
 }
 
 // ---- Rows ----
