@@ -165,6 +165,7 @@ Result<bool> make_room(Context& cx, const Key& key, Entry* entry, const std::vec
     }
     const std::size_t before = entry != nullptr ? length(*entry) : 0;
     KEEL_TRY(check_padding(cx, key, before, size));
+    KEEL_TRY(check_copy(cx, entry, size));
     const bool grows = size > before;
     // A raw string from now on, grown or not.
     splice(cx, key, entry, grows ? size - 1 : before, grows ? Bytes{"\0", 1} : Bytes{});

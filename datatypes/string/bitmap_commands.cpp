@@ -35,6 +35,7 @@ Status setbit(Context& cx) {
     const Bytes text = entry != nullptr ? entry->text(scratch) : Bytes{};
     const std::uint64_t byte = offset >> 3;
     KEEL_TRY(check_padding(cx, key, text.size(), byte + 1));
+    KEEL_TRY(check_copy(cx, entry, byte + 1));
     const bool before = bit_at(text, offset);
     const bool changes = byte >= text.size() || before != (*bit == 1);
     char value = byte < text.size() ? text[byte] : '\0';

@@ -54,6 +54,15 @@ std::size_t splice(Context& cx, const Key& key, Entry* existing, std::size_t off
     return size;
 }
 
+Status check_copy(const Context& cx, const Entry* entry, std::uint64_t length) {
+    static constexpr ErrorText kNoRoomForCopy{"OOM a copy of the string does not fit in 'memory-limit'."};
+    if (entry == nullptr || entry->has_inline_text() || entry->is_integer()) return {};
+    const auto& block = *static_cast<const Block*>(entry->payload());
+    const std::uint64_t bytes = std::max<std::uint64_t>(length, block.size);
+    if (bytes <= PoolRoom::kMinRequestBytes || (length <= block.capacity && !block.shared())) return {};
+    return cx.caller->is_obeyed || cx.args.logged() || bytes <= PoolRoom::free_bytes() ? Status{} : kNoRoomForCopy;
+}
+
 bool is_replayable_length(const Context& cx, std::uint64_t length) {
     struct sysinfo machine {};
     if (!cx.args.logged() || sysinfo(&machine) != 0) return false;

@@ -39,4 +39,7 @@ std::size_t splice(Context& cx, const Key& key, Entry* existing, std::size_t off
         cx, {.db = cx.db().index(), .key = key.text, .bytes = after - before, .copied_bytes = before});
 }
 
+// Whether there is memory for the copy that a change makes of a string that is shared, or outgrows its block.
+[[nodiscard]] Status check_copy(const Context& cx, const Entry* entry, std::uint64_t length);
+
 }  // namespace keel::string

@@ -54,6 +54,7 @@ Status write_at(Context& cx, const Key& key, Entry* entry, std::size_t offset, B
     if (offset > kMinDeclaredGrowthBytes) {  // admission has counted the piece
         KEEL_TRY(check_padding(cx, key, entry != nullptr ? length(*entry) : 0, offset));
     }
+    KEEL_TRY(check_copy(cx, entry, offset + piece.size()));
     const std::size_t size = splice(cx, key, entry, offset, piece);
     cx.changed(key.text, event);
     cx.reply().integer(static_cast<std::int64_t>(size));

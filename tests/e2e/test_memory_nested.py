@@ -72,3 +72,12 @@ def test_writes_that_ignore_maxmemory_stop_at_the_memory_limit(c):
     assert replies[0] == "OK" and replies[-1].code == "OOM"
     assert used_memory(c) < LIMIT
     assert c("DEL", "%5000d" % 0) == 1
+
+
+@pytest.mark.parametrize("grow", [lambda i: ["APPEND", "s", "x" * 50_000], lambda i: ["SETBIT", "s", 400_000 * i, 1]],
+                         ids=["APPEND", "SETBIT"])
+def test_a_string_stops_growing_while_its_copy_fits(c, grow):
+    assert c("CONFIG", "SET", "maxmemory", 0) == "OK"
+    refusal = next(reply for i in range(2000) if isinstance(reply := c(*grow(i)), Error))
+    assert "copy of the string" in refusal
+    assert LIMIT / 8 < c("STRLEN", "s") < LIMIT / 2
