@@ -95,8 +95,8 @@ void Node::check_heartbeat() {
     }
     if (silent_ticks_++ == 0) link_.acknowledge();
     if (silence_us < timeout_us || silent_ticks_ < kMinSilentTicks) return;
-    link_.refuse(fmt::format("no data received for {} ms (`{}`)", silence_us / 1000,
-                             settings_.cluster_enabled ? "cluster-node-timeout" : "consistency-election-timeout"));
+    link_.fail(fmt::format("no data received for {} ms (`{}`)", silence_us / 1000,
+                           settings_.cluster_enabled ? "cluster-node-timeout" : "consistency-election-timeout"));
     voters_.timer().shorten(true);
 }
 
@@ -105,7 +105,7 @@ void Node::change_group(const Address& assigned) {
     if (assigned != link_.primary()) return host_.switch_primary(assigned);
     if (link_.keeps_old_data()) return;
     if (const Status reset = host_.reset_voter_identity(); !reset)
-        return link_.refuse(fmt::format("cannot leave the previous group of voters: {}", reset.error().text()));
+        return link_.fail(fmt::format("cannot leave the previous group of voters: {}", reset.error().text()));
     log_notice("The primary {}:{} is not in this server's group of voters: leaving that group", assigned.host,
                assigned.port);
     follow(assigned);
@@ -117,12 +117,12 @@ bool Node::accepts(Bytes handshake_reply) {
     consistency_.on_greeting(greeting);
     if (fetches_) {  // it may have ended since it promised, and have less
         const bool has_all = greeting.end >= fetched_vote_.end;
-        if (!has_all) link_.refuse("the voter has less data than it reported with its vote");
+        if (!has_all) link_.fail("the voter has less data than it reported with its vote");
         return has_all;
     }
     const bool may_abort = link_.asks_takeover() && !link_.is_takeover_unanswered() && !successor_run_id_.empty();
     if (may_abort && !link_.above().empty() && link_.above().front() != successor_run_id_) {
-        link_.refuse("the FAILOVER target has restarted, and may have lost writes");
+        link_.fail("the FAILOVER target has restarted, and may have lost writes");
         return false;
     }
     if (const auto assigned = host_.assigned_primary(); assigned && voters_.is_from_other_group(greeting)) {
@@ -131,7 +131,7 @@ bool Node::accepts(Bytes handshake_reply) {
     }
     if (voters_.switch_to_named_primary(greeting) || apply_redirect(handshake_reply, link_, host_)) return false;
     const auto objection = voters_.accept_primary(greeting);
-    if (objection) link_.refuse("cannot replicate from this primary: " + *objection);
+    if (objection) link_.fail("cannot replicate from this primary: " + *objection);
     return !objection;
 }
 

@@ -39,6 +39,24 @@ std::int64_t long_backoff_s(int earlier_backoffs) {
     return kFirstDelayS << std::min(earlier_backoffs, kMaxDoublings);
 }
 
+// Invariant 4.
+std::int64_t full_retry_us(int earlier_failures, Random& random) {
+    constexpr int kMaxDoublings = 6;
+    constexpr std::int64_t kMaxSeconds = 60;
+    const int doublings = std::min(earlier_failures, kMaxDoublings);
+    const std::int64_t most = std::min<std::int64_t>(std::int64_t{1} << doublings, kMaxSeconds) * kSecond;
+    return most / 2 + static_cast<std::int64_t>(random.below(static_cast<std::uint64_t>(most / 2)));
+}
+
+// At most half of the memory that was free without it, which the snapshot needs too. `is_frugal`: as little as possible.
+std::uint64_t max_stored_bytes(const SettingsView& settings, std::uint64_t stored_bytes, std::uint64_t free_bytes,
+                               bool is_frugal) {
+    const std::uint64_t own = settings.replication.full_sync_buffer_limit_bytes;
+    const std::uint64_t configured = own != 0 ? own : settings.clients.replica_output.hard_bytes;
+    const std::uint64_t affordable = std::max(is_frugal ? 0 : stored_bytes / 2 + free_bytes / 2, kMinStoredBytes);
+    return configured != 0 ? std::min(configured, affordable) : affordable;
+}
+
 Bytes take_first_word(Bytes& text) {
     const std::size_t size = std::min(text.find(' '), text.size());
     const Bytes word = text.substr(0, size);
@@ -106,7 +124,7 @@ void ReplicaLink::stop() {
 }
 
 void ReplicaLink::finish() {
-    exceeded_limit_bytes_.reset();
+    memory_stop.end();
     const bool has_more = state_ == State::loading || has_stored();
     if (!has_more) return stop();
     is_enabled_ = false;
@@ -123,7 +141,7 @@ void ReplicaLink::abandon_snapshot() {
 void ReplicaLink::restart(Bytes why) {
     if (state_ == State::idle || state_ == State::loading) return;
     fail(why);
-    retry_us_ = clock_.steady_us() + full_retry_us();
+    retry_us_ = clock_.steady_us() + full_retry_us(full_failures_++, random_);
 }
 
 void ReplicaLink::retry_in(std::int64_t us) {
@@ -147,15 +165,6 @@ void ReplicaLink::forget_stored() {
     stored_is_part_ = false;
 }
 
-// Invariant 4.
-std::int64_t ReplicaLink::full_retry_us() {
-    constexpr int kMaxDoublings = 6;
-    constexpr std::int64_t kMaxSeconds = 60;
-    const int doublings = std::min(full_failures_++, kMaxDoublings);
-    const std::int64_t most = std::min<std::int64_t>(std::int64_t{1} << doublings, kMaxSeconds) * kSecond;
-    return most / 2 + static_cast<std::int64_t>(random_.below(static_cast<std::uint64_t>(most / 2)));
-}
-
 // Invariant 5.
 void ReplicaLink::back_off() {
     if (++rejections_ < 2) return;
@@ -176,7 +185,7 @@ void ReplicaLink::stop_for_memory(Bytes why) {
     fail(why);
     reader_.begin(reader_.database());  // frees an incomplete transaction
     if (!is_enabled_) return;
-    exceeded_limit_bytes_ = settings_.memory.limit_bytes;
+    memory_stop.begin(settings_.memory.limit_bytes);
     if (may_fit_unstored) return;
     const std::int64_t delay_s = long_backoff_s(memory_stops_++);
     backoff_until_us_ = clock_.steady_us() + delay_s * kSecond;
@@ -187,15 +196,6 @@ void ReplicaLink::stop_for_memory(Bytes why) {
         delay_s);
 }
 
-void ReplicaLink::resume_if_limit_raised() {
-    const std::uint64_t limit = settings_.memory.limit_bytes;
-    if (!exceeded_limit_bytes_ || (limit != 0 && limit <= *exceeded_limit_bytes_)) return;
-    log_notice("The memory limit has been raised: resuming replication");
-    exceeded_limit_bytes_.reset();
-    wants_snapshot_ = false;
-    retry_us_ = backoff_until_us_ = 0;
-}
-
 void ReplicaLink::fail(Bytes why) {
     const bool full = state_ == State::receiving || state_ == State::loading;
     if (state_ == State::receiving) host_.stop_storing();
@@ -203,7 +203,7 @@ void ReplicaLink::fail(Bytes why) {
     last_error_ = why;
     log_warning("The link to the primary {}:{} failed: {}", primary_.host, primary_.port, why);
     host_.disconnect();
-    go_idle(full ? full_retry_us() : kSecond);
+    go_idle(full ? full_retry_us(full_failures_++, random_) : kSecond);
 }
 
 // Beside a snapshot: one that is loaded is loaded to its end.
@@ -633,7 +633,7 @@ void ReplicaLink::on_loaded(const Status& loaded, int db) {
     if (!loaded) return go_idle(0);
     log_notice("MASTER <-> REPLICA sync: Finished with success");
     wants_snapshot_ = false;
-    note_enough_memory();
+    memory_stop.end();
     begin_streaming(db);
 }
 
@@ -653,22 +653,14 @@ void ReplicaLink::begin_streaming(int db) {
 
 // ---- The stream
 
-// At most half of the free memory, which the snapshot needs too.
-std::uint64_t ReplicaLink::max_stored_bytes() const {
-    const std::uint64_t own = settings_.replication.full_sync_buffer_limit_bytes;
-    const std::uint64_t usual = settings_.clients.replica_output.hard_bytes;
-    const std::uint64_t spare = stores_little_ ? 0 : stored_bytes_ / 2 + host_.free_memory_bytes() / 2;
-    const std::uint64_t affordable = std::max(spare, kMinStoredBytes);
-    const std::uint64_t configured = own != 0 ? own : usual;
-    return configured != 0 ? std::min(configured, affordable) : affordable;
-}
-
 // What does not fit stays with the primary. While the snapshot comes on the same connection, the primary is asked to keep it,
 // and what is on its way is taken all the same.
 std::size_t ReplicaLink::keep_stream(Bytes bytes) {
     constexpr std::size_t kPiece = 256 * 1024 - 1;  // a string also allocates its terminator
+    const std::uint64_t max_bytes =
+        max_stored_bytes(settings_, stored_bytes_, host_.free_memory_bytes(), stores_little_);
     const bool beside_snapshot = state_ == State::receiving && second_.phase == Second::Phase::none;
-    if (beside_snapshot && stored_bytes_ + bytes.size() > max_stored_bytes() && !std::exchange(stopped_stream_, true)) {
+    if (beside_snapshot && stored_bytes_ + bytes.size() > max_bytes && !std::exchange(stopped_stream_, true)) {
         log_notice(
             "`replica-full-sync-buffer-limit` reached with {} bytes: the primary buffers the replication stream until "
             "the snapshot is complete",
@@ -677,7 +669,7 @@ std::size_t ReplicaLink::keep_stream(Bytes bytes) {
         append_request(out, {"REPLCONF", "keel-stream", "stop"});
         host_.send(out);
     }
-    const std::uint64_t room = std::max<std::uint64_t>(max_stored_bytes(), stored_bytes_) - stored_bytes_;
+    const std::uint64_t room = std::max<std::uint64_t>(max_bytes, stored_bytes_) - stored_bytes_;
     const Bytes some = beside_snapshot ? bytes : bytes.substr(0, room);
     if (some.empty()) return 0;
     stored_is_part_ = false;
@@ -746,7 +738,7 @@ void ReplicaLink::on_diverged(const Status& why) {
     owner_.on_diverged();
     const std::string text{why.error().text()};
     fail(fmt::format("a replicated command failed, so a full resynchronization follows: {}", text));
-    retry_us_ = clock_.steady_us() + full_retry_us();
+    retry_us_ = clock_.steady_us() + full_retry_us(full_failures_++, random_);
     back_off();
 }
 
@@ -787,7 +779,11 @@ void ReplicaLink::tick(std::int64_t extra_s) {
         return go_idle(0);
     }
     if (!is_enabled_) return;
-    resume_if_limit_raised();
+    if (memory_stop.end_if_raised(settings_.memory.limit_bytes)) {
+        log_notice("The memory limit has been raised: resuming replication");
+        wants_snapshot_ = false;
+        retry_us_ = backoff_until_us_ = 0;
+    }
     if (state_ == State::idle) {
         if (now_us < retry_at_us() || !owner_.may_connect()) return;
         if (keeps_since_us_ == 0) log_notice("Connecting to MASTER {}:{}", primary_.host, primary_.port);
@@ -796,7 +792,9 @@ void ReplicaLink::tick(std::int64_t extra_s) {
         return host_.connect(primary_);
     }
     const bool has_second = second_.phase != Second::Phase::none;
-    const bool is_full = has_second && stored_bytes_ >= max_stored_bytes();  // more is not read
+    const bool is_full =
+        has_second && stored_bytes_ >= max_stored_bytes(settings_, stored_bytes_, host_.free_memory_bytes(),
+                                                        stores_little_);  // more is not read
     const bool listens =
         connected_ && state_ != State::loading && (state_ != State::streaming || stored_bytes_ == 0) && !is_full;
     const std::int64_t timeout_us = (settings_.replication.timeout_s + extra_s) * kSecond;

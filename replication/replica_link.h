@@ -38,6 +38,7 @@
 #include "protocol/base/result.h"
 #include "replication/ack.h"
 #include "replication/history.h"
+#include "replication/memory_stop.h"
 #include "replication/stream_reader.h"
 
 namespace keel::repl {
@@ -141,7 +142,7 @@ class ReplicaLink {
     // Connects anew, soon.
     void restart(Bytes why);
     // Does not follow this primary for now.
-    void refuse(Bytes why) { fail(why); }
+    void fail(Bytes why);
     // During the handshake: returns true, and disconnects, if the primary would erase the data (invariant 3).
     bool keeps_old_data();
     // While there is no connection: tries again after so long.
@@ -150,8 +151,6 @@ class ReplicaLink {
     void cancel_backoff();
     // The primary's data does not fit (invariant 6). No command may be queued.
     void stop_for_memory(Bytes why);
-    // The stream fits again.
-    void note_enough_memory() { exceeded_limit_bytes_.reset(); }
 
     // ---- What happened
 
@@ -209,7 +208,7 @@ class ReplicaLink {
     // The primary restarted without the data that this server still has (invariant 3).
     [[nodiscard]] bool keeps_data() const { return keeps_since_us_ != 0; }
     // It has stopped because the primary's data did not fit, and so must not be promoted automatically.
-    [[nodiscard]] bool is_out_of_memory() const { return is_enabled_ && exceeded_limit_bytes_; }
+    [[nodiscard]] bool is_out_of_memory() const { return is_enabled_ && memory_stop.is_active(); }
     [[nodiscard]] std::uint64_t open_transaction_bytes() const { return reader_.open_transaction_bytes(); }
     // Why the last try failed; empty: it did not.
     [[nodiscard]] const std::string& last_error() const { return last_error_; }
@@ -221,6 +220,8 @@ class ReplicaLink {
     [[nodiscard]] std::uint64_t failed_commands() const { return failed_commands_; }
     // At which others reach this server.
     [[nodiscard]] std::int32_t own_port() const;
+
+    MemoryStop memory_stop;
 
   private:
     enum class Reply : std::uint8_t { ping, auth, configure, psync };
@@ -261,14 +262,10 @@ class ReplicaLink {
     void received_all();
     std::size_t apply(Bytes input, std::size_t most);
     void back_off();
-    void resume_if_limit_raised();
-    void fail(Bytes why);
     void lose_stream(Bytes why);
     void begin_streaming(int db);
     void go_idle(std::int64_t retry_in_us);
     void forget_stored();
-    [[nodiscard]] std::int64_t full_retry_us();
-    [[nodiscard]] std::uint64_t max_stored_bytes() const;
 
     Host& host_;
     Owner& owner_;
@@ -297,20 +294,19 @@ class ReplicaLink {
     std::string ping_error_;  // of this handshake
     std::vector<std::string> upstream_ids_;
     Author author_ = Author::keel;
-    std::string greeting_;                               // what the primary said of itself
-    std::string denial_;                                 // ... or why it did not
-    bool has_primary_data_ = false;                      // the data is of this primary
-    bool was_up_ = false;                                // since follow()
-    bool is_load_inherited_ = false;                     // the snapshot that is loading came before follow()
-    std::string last_primary_replid_;                    // of the history that it last followed
-    std::string began_empty_;                            // the id of its history, if that began without data
-    std::int64_t keeps_since_us_ = 0;                    // this server's data, which it lacks; 0: it does not
-    int full_failures_ = 0;                              // since the link last held for a minute
-    int rejections_ = 0;                                 // since the link was last up for ten minutes (invariant 5)
-    int memory_stops_ = 0;                               // likewise (invariant 6)
-    std::optional<std::uint64_t> exceeded_limit_bytes_;  // the `memory-limit` that the data did not fit in
-    bool wants_snapshot_ = false;                        // instead of a partial resync
-    bool stores_little_ = false;                         // the stored stream has taken memory that the data needed
+    std::string greeting_;             // what the primary said of itself
+    std::string denial_;               // ... or why it did not
+    bool has_primary_data_ = false;    // the data is of this primary
+    bool was_up_ = false;              // since follow()
+    bool is_load_inherited_ = false;   // the snapshot that is loading came before follow()
+    std::string last_primary_replid_;  // of the history that it last followed
+    std::string began_empty_;          // the id of its history, if that began without data
+    std::int64_t keeps_since_us_ = 0;  // this server's data, which it lacks; 0: it does not
+    int full_failures_ = 0;            // since the link last held for a minute
+    int rejections_ = 0;               // since the link was last up for ten minutes (invariant 5)
+    int memory_stops_ = 0;             // likewise (invariant 6)
+    bool wants_snapshot_ = false;      // instead of a partial resync
+    bool stores_little_ = false;       // the stored stream has taken memory that the data needed
     std::int64_t backoff_until_us_ = 0;
     std::int64_t streams_since_us_ = 0;
     std::uint64_t failed_commands_ = 0;

@@ -587,11 +587,13 @@ bool Replicas::reads_stream(const Replica& replica) {
            (replica.state == Replica::State::receiving && replica.supports_frames && !replica.stores_no_stream);
 }
 
+namespace {
 // What it has not read yet has to stay.
-bool Replicas::needs_stream(const Replica& replica) {
+bool needs_stream(const Replica& replica) {
     return replica.state == Replica::State::online ||
            (replica.state == Replica::State::receiving && !replica.is_only_snapshot);
 }
+}  // namespace
 
 void Replicas::feed(Replica& replica, std::size_t max_unsent) {
     const bool framed = replica.state == Replica::State::receiving;

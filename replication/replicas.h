@@ -287,7 +287,6 @@ class Replicas {
     void end_snapshot(Replica& replica);
     void feed(Replica& replica, std::size_t max_unsent);
     [[nodiscard]] static bool reads_stream(const Replica& replica);
-    [[nodiscard]] static bool needs_stream(const Replica& replica);
     [[nodiscard]] std::uint64_t lowest_offset() const;
     void limit_backlog();
     void drop(Replica& replica, Bytes why);

@@ -222,7 +222,6 @@ class Group {
     void end_failover(bool timed_out);
     // The third of the random delay in which the next attempt begins. Of several candidates, the lowest id is first.
     enum class RetryTurn : std::uint8_t { any, first, last };
-    [[nodiscard]] RetryTurn turn_after_election() const;
     void abort_failover(const std::string& event, RetryTurn turn = RetryTurn::any);
 
     const std::string name_;

@@ -114,19 +114,14 @@ void Group::count_votes() {
     }
     if (is_forced_ || waited_us < common_.times.election_ms * kMsUs) return;
     log_missing_votes();
-    abort_failover("-failover-abort-not-elected", turn_after_election());
-}
-
-// Candidates that have split the votes give up at the same time, and could meet again in the next epoch.
-Group::RetryTurn Group::turn_after_election() const {
+    // Candidates that have split the votes give up at the same time, and could meet again in the next epoch.
     RetryTurn turn = RetryTurn::any;
     for (const auto& sentinel : sentinels_) {
         const std::string& rival = sentinel->leader;
         if (sentinel->leader_epoch != failover_epoch_ || rival.empty() || rival == common_.id) continue;
-        if (rival < common_.id) return RetryTurn::last;
-        turn = RetryTurn::first;
+        if (turn != RetryTurn::last) turn = rival < common_.id ? RetryTurn::last : RetryTurn::first;
     }
-    return turn;
+    abort_failover("-failover-abort-not-elected", turn);
 }
 
 void Group::log_missing_votes() {

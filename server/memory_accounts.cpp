@@ -201,12 +201,12 @@ void MemoryAccounts::cron() {
 MemoryGuard::Holders MemoryAccounts::holders() const {
     const PoolUse use = named_pool_use();
     const std::uint64_t holes = excess_over(sample_.anonymous_bytes, used_memory());
-    return {
-        .client_bytes = use.client_buffers + socket_bytes_,
-        .replica_bytes = server_.replicator.node().replicas().held_bytes(),
-        .draining_bytes = std::min(use.aof, server_.append_log.draining_bytes()) + use.long_reads + child_.own_bytes,
-        .hole_bytes = server_.compaction.running() ? holes : 0,
-        .freeing_bytes = server_.keyspace.bytes_being_freed()};
+    return {.client_bytes = use.client_buffers + socket_bytes_,
+            .replica_bytes = server_.replicator.node().replicas().held_bytes(),
+            .draining_bytes = std::min(use.aof, server_.append_log.memory_bytes(/*only_draining=*/true)) +
+                              use.long_reads + child_.own_bytes,
+            .hole_bytes = server_.compaction.running() ? holes : 0,
+            .freeing_bytes = server_.keyspace.bytes_being_freed()};
 }
 
 void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {

@@ -3,6 +3,7 @@
 
 #include "datatypes/encodings/small_heap.h"
 #include "datatypes/keyspace/database_namespaces.h"
+#include "datatypes/keyspace/key_deadlines.h"
 #include "datatypes/keyspace/key_index.h"
 #include "protocol/base/sparse_memory.h"
 
@@ -50,8 +51,8 @@ void Compactor::next_part() {
 // Anything can change between the steps, so they keep positions and no pointers.
 Steps Compactor::compact_indexes() {
     const auto db = [this]() -> Database& { return keyspace_.db(db_); };
-    for (std::uint64_t cursor = 0; (cursor = db().compact_expiry_index(cursor)) != 0;) co_await kEndOfStep;
-    for (std::uint64_t cursor = 0; (cursor = db().compact_member_expiry_index(cursor)) != 0;) co_await kEndOfStep;
+    for (std::uint64_t cursor = 0; (cursor = db().deadlines_->compact(cursor)) != 0;) co_await kEndOfStep;
+    for (std::uint64_t cursor = 0; (cursor = db().member_deadlines_->compact(cursor)) != 0;) co_await kEndOfStep;
     while (db().key_index() != nullptr && db().key_index()->compact()) co_await kEndOfStep;
 
     std::size_t position = 0;

@@ -104,8 +104,6 @@ class Database {
 
     // Null while the server has no namespaces.
     [[nodiscard]] DatabaseNamespaces* namespaces() const { return hooks_.namespaces(); }
-    // See Keyspace::accounts().
-    [[nodiscard]] DatabaseNamespaces* accounts() const { return hooks_.accounts(); }
 
     // Null if the database has had no key of an indexed type since the last flush.
     [[nodiscard]] const std::shared_ptr<KeyIndex>& key_index() const { return key_index_; }
@@ -179,9 +177,6 @@ class Database {
     void compact(std::uint64_t segment, absl::FunctionRef<void(const Entry&, std::uint64_t cursor)> unfinished);
     // The next part of one value. Returns the next cursor; 0 at the end, and for a pinned value.
     std::uint64_t compact_value(const Entry& entry, std::uint64_t cursor);
-    // The next part of the expiry index of keys, or of that of hashes with field TTLs. The cursor is as above.
-    std::uint64_t compact_expiry_index(std::uint64_t cursor);
-    std::uint64_t compact_member_expiry_index(std::uint64_t cursor);
 
     // ---- Walks ----
 
@@ -211,6 +206,7 @@ class Database {
     void pause_resize(bool on) { table_.pause_resize(on); }
 
   private:
+    friend class Compactor;
     friend class Keyspace;
     friend class Namespaces;
     __extension__ using Sum = __int128;

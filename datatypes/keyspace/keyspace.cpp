@@ -222,8 +222,8 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
         adopt(entry, key.hash);
         return entry;
     }
-    if (accounts() != nullptr && keeps_its_charge(*existing)) [[unlikely]]
-        accounts()->open(*existing, key.hash);
+    if (hooks_.accounts() != nullptr && keeps_its_charge(*existing)) [[unlikely]]
+        hooks_.accounts()->open(*existing, key.hash);
     const bool other_value = existing->is_string() || existing->payload() != value.payload;
     const UnixMs members = other_value ? kNoDeadline : member_deadline(*existing);
     if (other_value) strike_members(existing);
@@ -241,8 +241,8 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
     const bool counts_ttls = home_.ages.reuse_scope() == ReuseScope::volatile_keys || namespaces() != nullptr;
     if (counts_ttls && !same_shape && deadline != kNoDeadline) [[unlikely]]
         count_new_ttl(home_, index_, *entry, key.hash);
-    if (accounts() != nullptr) [[unlikely]]
-        accounts()->replace(*existing, *entry, key.hash);
+    if (hooks_.accounts() != nullptr) [[unlikely]]
+        hooks_.accounts()->replace(*existing, *entry, key.hash);
     table_.replace(existing, entry, key.hash);
     expected.invalidate();
     if (old_deadline != kNoDeadline && old_deadline == deadline) {
@@ -262,7 +262,7 @@ Entry* Database::put(const Key& key, Entry* existing, const ValueRef& value, Uni
 
 Entry* Database::change_form(const Key& key, Entry& entry, const ValueRef& value) {
     const Entry* const from = &entry;
-    if (accounts() != nullptr) accounts()->open(entry, key.hash);
+    if (hooks_.accounts() != nullptr) hooks_.accounts()->open(entry, key.hash);
     Entry* const to = put(key, &entry, value, entry.deadline());
     if (hooks_.changes() != nullptr) hooks_.changes()->report_move(*this, from, *to);
     return to;
@@ -326,7 +326,7 @@ void Database::retire(const ValueRef& value, bool lazily) {
 }
 
 void Database::clear(bool lazily) {
-    if (accounts() != nullptr) accounts()->clear();
+    if (hooks_.accounts() != nullptr) hooks_.accounts()->clear();
     if (hooks_.changes() != nullptr) hooks_.changes()->report_reset(*this);
     for (DatasetPart* const part : home_.parts.all()) part->on_flush(*this);
     if (table_.size() == 0 && hooks_.views() == nullptr) return;
@@ -416,10 +416,10 @@ Entry* Database::compacted(Entry* entry) {
     Entry* const fresh = entry->copy_if_sparse();
     if (fresh == nullptr) return entry;
     expected.invalidate();
-    if (accounts() != nullptr) {
+    if (hooks_.accounts() != nullptr) {
         const std::uint64_t hash = EntryTraits::hash(entry);
-        accounts()->open(*entry, hash);
-        accounts()->replace(*entry, *fresh, hash);
+        hooks_.accounts()->open(*entry, hash);
+        hooks_.accounts()->replace(*entry, *fresh, hash);
     }
     if (entry->has_deadline()) deadlines_->replace(entry, fresh);
     if (member_deadline(*entry) != kNoDeadline) member_deadlines_->replace(entry, fresh);
@@ -431,7 +431,7 @@ Entry* Database::compacted(Entry* entry) {
 void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry&, std::uint64_t cursor)> unfinished) {
     constexpr std::size_t kMaxInlineBytes = 1024;  // the whole segment is one part
     // Their scan would read the table while the segment is half moved.
-    if (accounts() != nullptr && accounts()->is_scanning()) return;
+    if (hooks_.accounts() != nullptr && hooks_.accounts()->is_scanning()) return;
     table_.compact(segment, [&](Entry* entry) {
         entry = compacted(entry);
         if (entry->is_string() && entry->value().payload == nullptr) return entry;
@@ -445,16 +445,12 @@ void Database::compact(std::uint64_t segment, absl::FunctionRef<void(const Entry
 
 std::uint64_t Database::compact_value(const Entry& entry, std::uint64_t cursor) {
     if (hooks_.views() != nullptr && hooks_.views()->is_pinned(entry.value().payload)) return 0;
-    if (accounts() != nullptr) accounts()->open(entry, EntryTraits::hash(&entry));
+    if (hooks_.accounts() != nullptr) hooks_.accounts()->open(entry, EntryTraits::hash(&entry));
     auto& moved = const_cast<Entry&>(entry);  // the content stays the same
     const TypeOps& ops = type_ops(entry.type());
     if (cursor == 0 && ops.make_index != nullptr) key_index_->relocate_payload(moved);
     return ops.compact(moved, cursor);
 }
-
-std::uint64_t Database::compact_expiry_index(std::uint64_t cursor) { return deadlines_->compact(cursor); }
-
-std::uint64_t Database::compact_member_expiry_index(std::uint64_t cursor) { return member_deadlines_->compact(cursor); }
 
 std::optional<UnixMs> Database::earliest_deadline() {
     const auto own = deadlines_->earliest();
@@ -473,7 +469,7 @@ std::size_t Database::remove_due_members(Entry* entry, UnixMs now, std::size_t m
     const UnixMs before = member_deadline(*entry);
     if (hooks_.changes() != nullptr)
         hooks_.changes()->record_change(*this, *entry, hash_key(entry->key()), ChangeCause::expiry);
-    if (accounts() != nullptr) accounts()->open(*entry, EntryTraits::hash(entry));
+    if (hooks_.accounts() != nullptr) hooks_.accounts()->open(*entry, EntryTraits::hash(entry));
     std::vector<std::string> names;
     const std::size_t removed = ops.remove_due(*entry, now, most, [&](Bytes name, UnixMs deadline) {
         names.emplace_back(name);

@@ -137,12 +137,10 @@ class Log final : public Durability {
     [[nodiscard]] std::uint64_t current_bytes() const { return earlier_bytes_ + chain_.position(); }  // of all files
     [[nodiscard]] std::uint64_t base_bytes() const { return base_bytes_; }  // of all files after the last rewrite
     [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_.size(); }
-    [[nodiscard]] std::uint64_t memory_bytes() const {
+    // `only_draining`: the part that writing and fsync will free. Empty buffers stay.
+    [[nodiscard]] std::uint64_t memory_bytes(bool only_draining = false) const {
+        if (only_draining) return (buffer_.empty() ? 0 : buffer_.memory_bytes()) + kept_memory_;
         return buffer_.memory_bytes() + kept_memory_ + spare_bytes_ + spares_.capacity() * sizeof(std::string);
-    }
-    // The part that writing and fsync will free. Empty buffers stay.
-    [[nodiscard]] std::uint64_t draining_bytes() const {
-        return (buffer_.empty() ? 0 : buffer_.memory_bytes()) + kept_memory_;
     }
     [[nodiscard]] bool sync_pending() const { return syncs_.any(); }
     [[nodiscard]] std::uint64_t delayed_syncs() const { return delayed_syncs_; }

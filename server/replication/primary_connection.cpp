@@ -97,7 +97,7 @@ bool PrimaryConnection::admit_stream() {
     if (link.state() != repl::ReplicaLink::State::streaming) return true;
     const bool is_draining = deps_.memory_limit.delays_writers() && may_wait();
     waits_for_memory_ = is_draining || !has_room();
-    if (!waits_for_memory_) link.note_enough_memory();
+    if (!waits_for_memory_) link.memory_stop.end();
     if (!waits_for_memory_ || is_draining) {
         no_room_since_us_.reset();
         return !waits_for_memory_;
@@ -204,7 +204,7 @@ bool PrimaryConnection::receive() {
     is_drained_ = false;
     if (hurries_until_us_ != 0 && deps_.clock.steady_us() >= hurries_until_us_) hurries_until_us_ = 0;
     applier_.allow_waiting(may_wait());
-    if (node_.link().up() && node_.link().is_out_of_memory() && has_room()) node_.link().note_enough_memory();
+    if (node_.link().up() && node_.link().is_out_of_memory() && has_room()) node_.link().memory_stop.end();
     if (node_.link().has_stored() && !applier_.is_waiting() && admit_stream()) node_.link().take_stored(kShareBytes);
     const bool more_on_second = take_second();
     const bool more_on_main = take_received();

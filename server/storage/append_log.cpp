@@ -290,11 +290,10 @@ void AppendLog::cron() {
 
 // ---- Figures
 
-std::uint64_t AppendLog::memory_bytes() const {
-    return parts_ == nullptr ? 0 : deps_.stream.memory_bytes() + parts_->log.memory_bytes();
+std::uint64_t AppendLog::memory_bytes(bool only_draining) const {
+    if (parts_ == nullptr) return 0;
+    return (only_draining ? 0 : deps_.stream.memory_bytes()) + parts_->log.memory_bytes(only_draining);
 }
-
-std::uint64_t AppendLog::draining_bytes() const { return parts_ == nullptr ? 0 : parts_->log.draining_bytes(); }
 
 AppendLog::Figures AppendLog::figures() const {
     Figures out;

@@ -147,9 +147,8 @@ class AppendLog final : private DurabilityListener {
     // The log is on, but has no base yet: a start would not find what is in it.
     [[nodiscard]] bool beginning() const;
     // What waits to be written or synced. It goes by itself: no key should go for it.
-    [[nodiscard]] std::uint64_t memory_bytes() const;
-    // The part of it that is freed if writers wait.
-    [[nodiscard]] std::uint64_t draining_bytes() const;
+    // `only_draining`: the part that is freed if writers wait.
+    [[nodiscard]] std::uint64_t memory_bytes(bool only_draining = false) const;
 
     struct Figures {
         bool rewriting = false;

@@ -102,7 +102,8 @@ def test_samples_that_only_a_query_holds_do_not_cause_evictions(start):
     with server.client() as c:
         fill(c)
         with suspended(server, c, "TS.MGET FILTER kind=(raw,sum)") as reader:
-            c("CONFIG", "SET", "maxmemory", stat(c, "used_memory") - 150_000)
+            c("CONFIG", "SET", "maxmemory", "1gb")  # without one, the data is only estimated
+            c("CONFIG", "SET", "maxmemory", stat(c, "mem_counted_for_evict") - 150_000)
             wait_for(lambda: stat(c, "evicted_keys") > 0 and stat(c, "current_eviction_exceeded_time") == 0)
             assert c("DBSIZE") > SERIES
             set_delay(c, 0)

@@ -113,7 +113,7 @@ TEST_CASE("search shapes: queries equal a brute-force model") {
     const search::ShapeIndex& shapes = *keel.index()->contents().field(0).shapes;
     CHECK(shapes.memory() > shapes.column_bytes());
     for (const auto& one : model) keel.run({"DEL", one.first});
-    CHECK(shapes.memory() == shapes.column_bytes());
+    CHECK(shapes.memory() - shapes.column_bytes() <= 512);  // the empty tree keeps its root
 }
 
 TEST_CASE("search shapes: boundaries and holes") {
