@@ -26,7 +26,7 @@ const USE = {
     columns: [
         {label: "Use", cell: row => row.name},
         {label: "Size", class: "number", cell: row => format.bytes(row.bytes)},
-        {label: "Share of the limit", class: "number", cell: row => row.limit > 0 ? shareBar(row.bytes / row.limit) : "–"},
+        {label: "Share of the limit", class: "number", cell: row => row.limit ? shareBar(row.bytes / row.limit) : "–"},
     ],
 };
 
