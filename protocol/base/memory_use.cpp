@@ -16,10 +16,10 @@
 #include <limits>
 #include <mutex>
 
+#include "protocol/base/sparse_memory.h"
+
 #if defined(KEEL_JEMALLOC)
 #include <jemalloc/jemalloc.h>
-
-#include "protocol/base/sparse_memory.h"
 #endif
 #if defined(KEEL_SANITIZED)
 extern "C" std::size_t __sanitizer_get_current_allocated_bytes();  // GCC comes without the header that declares it
