@@ -84,8 +84,33 @@ bool OutputBuffer::overflows(std::size_t n) {
         if (allocated_ - (referenced.total - referenced.sole_owner) + n < kUsuallyAllowed) return false;
     }
     bound_ = Bound::overflowed;
+    intact_ = bytes();
     Chunk* const chunk = allocate(kLargestChunk);  // an I/O thread may be sending the old tail
     push_tail(chunk, reinterpret_cast<char*>(chunk) + kLargestChunk);
+    return true;
+}
+
+bool OutputBuffer::undo_overflow(std::size_t n) noexcept {
+    KEEL_DCHECK(has_overflowed());
+    if (n > intact_ || open_marks_ != 0) return false;
+    close_tail();
+    const auto size_of = [](const Chunk* chunk) { return static_cast<std::size_t>(chunk->end - chunk->begin); };
+    Chunk* last = head_;
+    std::size_t rest = n;
+    for (; rest > size_of(last); last = last->next) rest -= size_of(last);
+    last->end = last->begin + rest;
+    while (last->allocation == nullptr) {  // a later chunk frees it
+        last = last->next;
+        last->end = last->begin;
+    }
+    Chunk* const first = std::exchange(head_, std::exchange(last->next, nullptr));
+    while (head_ != nullptr) pop_head();
+    head_ = first;
+    tail_ = last;
+    floor_ = last->begin;
+    write_ = limit_ = last->end;
+    closed_ = n - size_of(last);
+    bound_ = Bound::within;
     return true;
 }
 

@@ -156,6 +156,8 @@ class OutputBuffer {
         clear();
         bound_ = Bound::within;
     }
+    // Ends an overflow by dropping all but the first `n` pending bytes. False if some of those are lost too.
+    [[nodiscard]] bool undo_overflow(std::size_t n) noexcept;
     [[nodiscard]] bool has_overflowed() const noexcept { return bound_ == Bound::overflowed; }
 
     // Each buffer keeps its bound.
@@ -181,6 +183,7 @@ class OutputBuffer {
     Chunk* head_ = nullptr;
     Chunk* tail_ = nullptr;
     std::size_t allocated_ = 0;
+    std::size_t intact_ = 0;  // the pending bytes when it overflowed
     std::uint32_t chunks_ = 0;
     std::uint16_t open_marks_ = 0;
     bool was_short_ = false;  // the output that was consumed last

@@ -6,6 +6,7 @@
 
 #include "conf/settings/observation.h"
 #include "conf/settings/process.h"
+#include "datatypes/command/slicer.h"
 #include "datatypes/encodings/hash.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
@@ -143,6 +144,12 @@ namespace {
     server.clients.budget().charge(took_ns - std::min(took_ns, counted_ns));
 }
 
+// A read has changed nothing, so its client gets an error instead of being closed.
+[[gnu::noinline]] void refuse_oversized_reply(Session& session, const Command& command, std::size_t earlier_bytes) {
+    if (command.is(Flag::readonly) && !session.closing && session.output.undo_overflow(earlier_bytes))
+        session.reply.error(kNoMemoryForRead);
+}
+
 // Only those that get an answer count as commands, but thousands may be examined and block again.
 [[gnu::noinline]] void serve_blocked_clients(Server& server) {
     const std::uint64_t started = server.dispatcher.lap();
@@ -209,6 +216,8 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     const std::uint64_t took_ns = CycleClock::ns(lap_ - before.ticks) + sliced_ns;
     if (sliced_ns != 0) [[unlikely]]
         session.paced_until = session.output_end();
+    if (session.output.has_overflowed()) [[unlikely]]
+        refuse_oversized_reply(session, *call.command, before.output_bytes);
     count(session, *call.command, took_ns, before.errors);
     const std::size_t replied = session.output.bytes() - before.output_bytes;
     if (server_.call_recorder.wants(call, took_ns, replied)) [[unlikely]] {

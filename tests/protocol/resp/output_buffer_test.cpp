@@ -319,3 +319,37 @@ TEST_CASE("output buffer: without memory, a bounded buffer stops growing and giv
         CHECK(pending(out).empty());
     }
 }
+
+TEST_CASE("output buffer: undoing an overflow keeps the earlier bytes, unless they have overflowed too") {
+    const absl::Cleanup restore = [] { set_max_malloced_bytes(UINT64_MAX); };
+    Random random{test::seed()};
+    const std::string text(10'000, 'x');
+    for (int round = 0; round < 200; ++round) {
+        OutputBuffer out;
+        out.set_bounded(true);
+        std::string model;
+        for (std::size_t i = random.below(8); i > 0; --i) write_random(out, model, random, 4);
+        const std::size_t sent = random.below(model.size() + 1);
+        out.consume(sent);
+        model.erase(0, sent);
+
+        set_max_malloced_bytes(0);
+        std::string dropped;
+        const OutputBuffer::Mark mark = out.begin_deferred();
+        if (random.below(2) == 0) write_random(out, dropped, random, 4);
+        while (!out.has_overflowed()) out.append(text);
+        REQUIRE_FALSE(out.undo_overflow(model.size()));  // the mark is open
+        out.end_deferred(mark, "*1\r\n");
+        out.append(text);
+        set_max_malloced_bytes(UINT64_MAX);
+
+        REQUIRE_FALSE(out.undo_overflow(out.bytes()));
+        REQUIRE(out.undo_overflow(model.size()));
+        write_random(out, model, random, 4);
+        REQUIRE(out.bytes() == model.size());
+        REQUIRE(pending(out) == model);
+        out.consume(model.size());
+        REQUIRE(out.memory_bytes() == 0);
+        REQUIRE(out.chunk_count() == 0);
+    }
+}
