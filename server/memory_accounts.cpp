@@ -105,7 +105,8 @@ PoolUse MemoryAccounts::named_pool_use() const {
     use.long_reads = server.keyspace.views.extra_bytes();
     use.scripts = excess_over(scripting.vm_bytes(), empty_script_bytes_) + scripting.scripts.source_bytes();
     use.tracking = server.tracking.memory_bytes();
-    use.features = server.services.pool_bytes() + (server.cluster ? server.cluster->transfers().buffer_bytes() : 0);
+    use.features = server.services.pool_bytes() + server.call_logs.memory_bytes() +
+                   (server.cluster ? server.cluster->transfers().buffer_bytes() : 0);
     return use;
 }
 
@@ -214,6 +215,7 @@ void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
     server_.keyspace.pool.size_bytes = pool;
     server_.tracking.set_max_bytes(restrictions.gives_back ? pool / 32 : pool / 4);
     server_.scripting->scripts.set_max_evaluated_bytes(pool / 32);
+    server_.call_logs.set_max_bytes(pool / 16);
     server_.clients.set_pool(pool, restrictions.pauses_output);
     // The next iteration resumes a replication stream that has waited.
     if (server_.memory_limit.delays_writers() && !restrictions.delays_writers) server_.poller.post([] {});

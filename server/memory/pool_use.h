@@ -19,7 +19,7 @@ struct PoolUse {
     std::uint64_t long_reads = 0;  // snapshots, queries and sliced commands, and deleted data that they still read
     std::uint64_t scripts = 0;
     std::uint64_t tracking = 0;
-    std::uint64_t features = 0;  // the buffers of the tier, search, sites, traces and slot migration
+    std::uint64_t features = 0;  // the buffers of the tier, search, sites, traces, SLOWLOG and slot migration
     std::uint64_t other = 0;
 
     struct Consumer {

@@ -4,7 +4,7 @@
 // large themselves (commandlog-request-larger-than), and whose replies were (commandlog-reply-larger-than).
 //
 // Always true: the number and length of an entry's arguments are limited (then "... (N more ...)"), so that a
-// log's size is bounded whatever clients send.
+// log's size is bounded whatever clients send. A long log also drops its oldest entries beyond its share of the pool.
 #pragma once
 
 #include <cstdint>
@@ -35,14 +35,16 @@ class CallLog {
         max_arguments_ = arguments;
         max_argument_bytes_ = argument_bytes;
     }
-    void reset() { entries_.clear(); }
-    void trim(std::uint64_t max_entries) {
-        while (entries_.size() > max_entries) entries_.pop_back();
-    }
+    void reset() { trim(0); }
+    void trim(std::uint64_t max_entries);
+    void set_max_bytes(std::uint64_t bytes);
+    [[nodiscard]] std::uint64_t memory_bytes() const { return bytes_; }
     [[nodiscard]] const std::deque<Entry>& entries() const { return entries_; }
 
   private:
     std::deque<Entry> entries_;
+    std::uint64_t bytes_ = 0;
+    std::uint64_t max_bytes_ = UINT64_MAX;
     std::uint64_t next_id_ = 0;
     std::size_t max_arguments_ = 32;
     std::size_t max_argument_bytes_ = 128;
@@ -55,6 +57,9 @@ struct CallLogs {
 
     // By the name that COMMANDLOG gives it; null if it gives none.
     [[nodiscard]] CallLog* find(Bytes name);
+    // For each of them.
+    void set_max_bytes(std::uint64_t bytes);
+    [[nodiscard]] std::uint64_t memory_bytes() const;
 };
 
 }  // namespace keel
