@@ -84,7 +84,9 @@ Result<EvalScripts::Script*> EvalScripts::add(Bytes source, std::uint64_t hash, 
     }
     KEEL_TRY(const Shebang shebang, read_shebang(source));
     std::string error;
+    runner_.bound_memory(*vm_);
     const int handle = vm_->compile(source.substr(shebang.bytes), "@user_script", error);
+    vm_->remove_bound();
     if (handle == LUA_NOREF) return Error{"ERR Error compiling script (new function): " + error};
     auto owned = std::make_unique<Script>(Script{std::string{source}, sha_text(sha), shebang, handle, {}});
     Script* script = owned.get();

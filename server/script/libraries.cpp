@@ -89,11 +89,14 @@ std::shared_ptr<void> Libraries::flush() {
 Result<std::unique_ptr<Library>> Libraries::build(Bytes code) {
     KEEL_TRY(const Metadata metadata, read_metadata(code));
     std::string error;
+    runner_.bound_memory(*vm_);
     const int chunk = vm_->compile(code.substr(metadata.bytes), "@user_function", error);
+    vm_->remove_bound();
     if (chunk == LUA_NOREF) return Error{"ERR Error compiling function: " + error};
     auto library = std::make_unique<Library>(Library{metadata.name, std::string{code}, {}});
     loading_ = library.get();
     runner_.begin_load();
+    runner_.bound_memory(*vm_);
     bool failed = false;
     const bool whole = vm_->protect(
         [&](lua_State* lua) {
@@ -116,6 +119,7 @@ Result<std::unique_ptr<Library>> Libraries::build(Bytes code) {
                                          : "ERR " + std::string{bytes_at(lua, -1)};
         },
         error);
+    vm_->remove_bound();
     runner_.end_load();
     loading_ = nullptr;
     std::string ignored;

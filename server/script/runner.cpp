@@ -126,6 +126,10 @@ struct Runner::Frame {
 
 bool Runner::obeys() const { return deps_.role.is_applying || deps_.loading.active(); }
 
+void Runner::bound_memory(Vm& vm) const {
+    if (!obeys()) vm.set_guaranteed_bytes(vm.bytes() + PoolRoom::kMinRequestBytes);
+}
+
 Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     const bool declared = !has(program.flags, ScriptFlag::undeclared);
     const bool may_write = !has(program.flags, ScriptFlag::no_writes);
@@ -151,7 +155,7 @@ Status Runner::prepare(Context& cx, const Program& program, bool read_only) {
     running_ = Running{program.name, cx.args.words(), program.is_function, CycleClock::ticks()};
     vm_->begin(running_->since);
     session_.output.set_bounded(!state_.is_replayed);
-    if (!state_.is_replayed) vm_->set_guaranteed_bytes(vm_->bytes() + PoolRoom::kMinRequestBytes);
+    bound_memory(*vm_);
     restart_json();
     return {};
 }

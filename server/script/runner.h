@@ -82,6 +82,8 @@ class Runner {
     void abort() { killed_ = running_.has_value(); }
 
     // A library is loaded meanwhile: that takes half a second at most.
+    // Until Vm::remove_bound(), what a client has sent can only take memory that is free.
+    void bound_memory(Vm& vm) const;
     void begin_load();
     void end_load() { load_began_ = 0; }
 

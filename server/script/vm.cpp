@@ -274,7 +274,7 @@ void Vm::kill(lua_State* lua) {
 void Vm::end() {
     if (killing_) set_pace(lua_, on_count, kInstructionsBetweenPauses);
     killing_ = false;
-    guaranteed_bytes_ = UINT64_MAX;
+    remove_bound();
 }
 
 // ---- Garbage ----

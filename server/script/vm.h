@@ -101,6 +101,7 @@ class Vm {
 
     // While the heap is larger than this, an allocation fails if the process has no memory left (allocatable_bytes()).
     void set_guaranteed_bytes(std::uint64_t bytes) { guaranteed_bytes_ = bytes; }
+    void remove_bound() { guaranteed_bytes_ = UINT64_MAX; }
     // The same for a text that a library builds outside the heap. Growing it, and making it a string, each take a copy.
     void check_text(lua_State* lua, std::size_t bytes) const {
         if (bytes > kUncheckedTextBytes) [[unlikely]]

@@ -42,6 +42,21 @@ def test_a_script_that_does_not_fit_fails(c, name):
     assert c("EVAL", "return redis.call('SET', 'k', cjson.encode({1}))", 0) == "OK"
 
 
+LIBRARY = "#!lua name=large\nredis.register_function('f', function() return 1 end) "
+MANY_FUNCTIONS = "local t = {} " + ("t[1] = function() return {" + "function() end," * 1000 + "} end ") * 400
+
+
+@pytest.mark.parametrize("command", [
+    ("EVAL", MANY_FUNCTIONS, 0), ("FUNCTION", "LOAD", LIBRARY + MANY_FUNCTIONS),
+    ("FUNCTION", "LOAD", LIBRARY + "local s = 'x' for i = 1, 27 do s = s .. s end"),
+], ids=["compiled script", "compiled library", "running library"])
+def test_code_that_does_not_fit_is_refused(c, command):
+    reply = c(*command)
+    assert isinstance(reply, Error) and "not enough memory" in reply
+    assert int(info_of(c, "memory")["used_memory_peak"]) < LIMIT
+    assert (c("FUNCTION", "LOAD", LIBRARY), c("FCALL", "f", 0), c("EVAL", "return 2", 0)) == (b"large", 1, 2)
+
+
 def test_the_writes_of_a_transaction_stop_at_the_reserve(c):
     replies = c.pipeline([["MULTI"], *(["SETRANGE", i, 60_000, "x"] for i in range(3000)), ["EXEC"]])[-1]
     done = replies.count(60_001)
