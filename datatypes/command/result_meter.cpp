@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/keyspace/load_room.h"
 #include "protocol/base/memory_use.h"
 
 namespace keel {
@@ -11,7 +12,10 @@ bool ResultMeter::check(std::size_t bytes, std::size_t later_bytes) {
     constexpr std::int64_t kBytesBetweenChecks = std::int64_t{64} * 1024;
     constexpr std::uint64_t kMaxOverdrawnBytes = std::uint64_t{4} << 20;
     if (has_refused_) return false;
-    if (pace_ == Pace::at_once) {
+    if (replay_settings_ != nullptr) {
+        if (!replay_room_) replay_room_ = std::make_shared<LoadRoom>(*replay_settings_);
+        has_refused_ = !replay_room_->fits(bytes + later_bytes);
+    } else if (pace_ == Pace::at_once) {
         has_refused_ = bytes + later_bytes > allocatable_bytes();
     } else {
         overdrawn_bytes_ = bytes > allocatable_bytes() ? overdrawn_bytes_ + bytes + kBytesBetweenChecks : 0;
@@ -20,6 +24,8 @@ bool ResultMeter::check(std::size_t bytes, std::size_t later_bytes) {
     unchecked_bytes_ = has_refused_ ? 0 : kBytesBetweenChecks;
     return !has_refused_;
 }
+
+Status ResultMeter::refusal() const { return replay_room_ ? Status{replay_room_->reply()} : Status{kNoMemoryForRead}; }
 
 Status check_counted_pop(const Context& cx, const Entry& entry, std::uint64_t count, PopOrder order) {
     constexpr std::uint64_t kMaxReplyBytesPerStoredByte = 8;

@@ -8,7 +8,8 @@
 //     KEEL_TRY(meter.status());                         // before anything is changed or replied
 //
 // Invariants:
-//   1. A command from the primary or the AOF has no limit.
+//   1. A command from the primary or the AOF has the higher limit of a LoadRoom, whose error stops the replica or the load.
+//      In a replayed script, which could ignore that error, it has none.
 //   2. A refusal is final.
 //   3. A meter keeps no reference to the Context, so a sliced command may keep it.
 #pragma once
@@ -16,10 +17,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <memory>
 
 #include "datatypes/command/slicer.h"
 
 namespace keel {
+
+class LoadRoom;
+struct Memory;
 
 // A result that is propagated instead of its command is copied so many times: into the arguments, and into the stream.
 inline constexpr std::size_t kPropagatedCopies = 2;
@@ -32,7 +37,11 @@ class ResultMeter {
     // Without a limit.
     ResultMeter() = default;
     explicit ResultMeter(const Context& cx, Pace pace = Pace::at_once) : pace_(pace) {
-        if (!cx.caller->is_obeyed && !cx.args.logged()) unchecked_bytes_ = PoolRoom::kMinRequestBytes;
+        if (cx.caller->is_obeyed || cx.args.logged()) [[unlikely]] {
+            if (cx.caller->in_script) return;
+            replay_settings_ = &cx.settings.memory;
+        }
+        unchecked_bytes_ = PoolRoom::kMinRequestBytes;
     }
 
     // Call it before `bytes` are allocated. `later_bytes` will be needed as well, to finish the result so far.
@@ -42,19 +51,22 @@ class ResultMeter {
             return true;
         return check(bytes, later_bytes);
     }
-    [[nodiscard]] Status require(std::size_t bytes) { return add(bytes) ? Status{} : Status{kNoMemoryForRead}; }
+    [[nodiscard]] Status require(std::size_t bytes) { return add(bytes) ? Status{} : refusal(); }
 
     [[nodiscard]] bool has_refused() const { return has_refused_; }
-    [[nodiscard]] Status status() const { return has_refused_ ? Status{kNoMemoryForRead} : Status{}; }
+    [[nodiscard]] Status status() const { return has_refused_ ? refusal() : Status{}; }
 
   private:
     static constexpr std::int64_t kElementBytes = 16;
 
     bool check(std::size_t bytes, std::size_t later_bytes);
+    [[nodiscard]] Status refusal() const;
 
     std::int64_t unchecked_bytes_ =
         std::numeric_limits<std::int64_t>::max();  // what may be added before the next check
     std::uint64_t overdrawn_bytes_ = 0;
+    const Memory* replay_settings_ = nullptr;
+    std::shared_ptr<LoadRoom> replay_room_;
     Pace pace_ = Pace::at_once;
     bool has_refused_ = false;
 };

@@ -309,7 +309,8 @@ class Combination final : public Precomputation {
 
     // Whether the result is complete, and there is room for the copies that are still to be made.
     [[nodiscard]] Status check_room(const Context& cx) {
-        if (is_refused()) return kNoMemoryForRead;
+        KEEL_TRY(result_.meter().status());
+        KEEL_TRY(copies_.meter().status());
         if (!dialect_.stores) return reply_ ? Status{} : result_.meter().require(result_.member_bytes());
         if (request_.aggregate != Aggregate::count || !cx.effects.heard()) return {};
         return result_.meter().require(kPropagatedCopies * result_.member_bytes());

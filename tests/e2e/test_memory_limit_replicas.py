@@ -87,6 +87,14 @@ def one_payload(server, megabytes):
     assert call(server, "RESTORE", "huge", 0, call(server, "EVAL", script, 1, "huge", megabytes * MB)) == "OK"
 
 
+def one_union(server, megabytes):
+    """The result is as large as its source, which fits."""
+    with server.client() as c:
+        for _ in range(megabytes // 2):
+            c("SADD", "source", *(random.randbytes(4000) for _ in range(256)))
+        assert c("SUNIONSTORE", "huge", "source") > 0
+
+
 def indexed_hashes(server, megabytes):
     """The keys take a third of it."""
     with server.client() as c:
@@ -134,6 +142,7 @@ def start_and_load(server):
 @pytest.mark.parametrize("config, write", [
     ({}, fill), ({}, one_string), ({}, one_compressible_string), ({}, one_list), ({}, indexed_hashes),
     (AOF, fill), (AOF, one_string), (AOF, short_commands), (AOF, one_short_command), (AOF, one_payload),
+    (AOF, one_union),
 ], ids=lambda value: getattr(value, "__name__", "aof" if value else "rdb"))
 def test_a_file_that_does_not_fit_stops_the_start(start, config, write):
     source = start(config)
@@ -252,6 +261,7 @@ def one_transaction(server, megabytes):
 
 @pytest.mark.parametrize("config, write", [
     ({}, fill), ({}, one_string), ({}, one_transaction), ({}, one_short_command), ({}, one_payload), (AOF, fill),
+    ({}, one_union),
 ], ids=lambda value: getattr(value, "__name__", "aof" if value else "plain"))
 def test_a_replica_stops_and_recovers_after_the_primary_has_shrunk(start, write, config):
     first = primary(start)
