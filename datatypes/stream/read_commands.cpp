@@ -10,9 +10,12 @@
 // With CLAIM, a group first gives what any consumer has had pending for so long, the longest first, then what is new.
 // One that waits is run again when the next of these has been pending long enough.
 //
+// XREADGROUP ends its reply once that has taken half of the free memory. The consumer gets the rest with its next request.
+//
 // What a group gives out is replicated as XCLAIMs and the group's new position; an XREADGROUP itself never is.
 #include <fmt/core.h>
 
+#include "datatypes/keyspace/pool_room.h"
 #include "datatypes/stream/families.h"
 #include "datatypes/stream/lookup.h"
 #include "datatypes/stream/replicate.h"
@@ -39,6 +42,32 @@ constexpr ErrorText kPlusInGroup{
 constexpr ErrorText kNewInXread{
     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."};
 
+// Tells when a reply, with its pending entries and their propagation, has taken half of the free memory.
+class DeliveryRoom {
+  public:
+    // After each entry.
+    [[nodiscard]] bool is_used_up(Reply& reply) {
+        bookkeeping_bytes_ += kPendingEntryBytes;
+        const std::size_t estimate = reply.output().bytes() + bookkeeping_bytes_;
+        if (estimate < next_check_) return is_used_up_;
+        next_check_ = estimate + kBytesBetweenChecks;
+        const std::uint64_t now = malloced_bytes();
+        malloced_at_start_ = std::min(malloced_at_start_, now);
+        const std::uint64_t taken = now - malloced_at_start_;
+        is_used_up_ = taken > PoolRoom::kMinRequestBytes / 2 && taken > allocatable_bytes();
+        return is_used_up_;
+    }
+
+  private:
+    static constexpr std::size_t kPendingEntryBytes = 512;
+    static constexpr std::size_t kBytesBetweenChecks = std::size_t{64} * 1024;
+
+    std::size_t bookkeeping_bytes_ = 0;
+    std::size_t next_check_ = kBytesBetweenChecks;
+    std::uint64_t malloced_at_start_ = UINT64_MAX;
+    bool is_used_up_ = false;
+};
+
 struct Request {
     bool of_group = false;
     Bytes group{};
@@ -50,6 +79,12 @@ struct Request {
     std::span<const Bytes> keys{};
     std::span<const Bytes> ids{};
     std::size_t ids_at = 0;  // where the ids stand in the request
+    mutable DeliveryRoom room{};
+
+    // Whether a group's reply for one stream ends after so many entries, which are at least one.
+    [[nodiscard]] bool is_complete(Context& cx, std::size_t shown) const {
+        return shown == count || (!cx.args.logged() && room.is_used_up(cx.reply()));
+    }
 };
 
 // One stream to read from.
@@ -212,7 +247,7 @@ void reply_history(Context& cx, const Request& request, const Source& source, Co
     std::size_t shown = 0;
     const auto from = source.after.next();
     auto at = from ? consumer.pending.lower_bound(*from) : consumer.pending.end();
-    for (; at != consumer.pending.end() && (request.count == 0 || shown < request.count); ++at, ++shown) {
+    for (; at != consumer.pending.end() && (shown == 0 || !request.is_complete(cx, shown)); ++at, ++shown) {
         if (reply_entry(cx.reply(), *source.stream, *at)) {
             Nack& nack = *source.group->pending_at(*at);
             source.group->date(*at, nack, cx.now());
@@ -247,6 +282,7 @@ std::size_t reply_overdue(Context& cx, const Request& request, const Source& sou
         ids.push_back(id);
         return ids.size() != request.count;
     });
+    std::size_t shown = 0;
     for (const StreamId id : ids) {
         Nack& nack = *named.group.pending_at(id);
         Stream::Walk walk{*source.stream, id, id};
@@ -257,9 +293,10 @@ std::size_t reply_overdue(Context& cx, const Request& request, const Source& sou
         named.group.hand_over(id, nack, consumer);
         consumer.active_at = cx.now();
         replicate_claim(cx, named, id, nack);
+        if (request.is_complete(cx, ++shown)) break;
     }
-    if (!ids.empty()) cx.effects.count(1);
-    return ids.size();
+    if (shown != 0) cx.effects.count(1);
+    return shown;
 }
 
 // What the group has given to no one. `shown` entries stand in the array already. Returns how many there are then.
@@ -278,7 +315,7 @@ std::size_t reply_fresh(Context& cx, const Request& request, const Source& sourc
             consumer.active_at = cx.now();
             replicate_claim(cx, named, walk.id(), nack);
         }
-        if (++shown == request.count) break;
+        if (request.is_complete(cx, ++shown)) break;
     }
     if (shown == before) return shown;
     replicate_position(cx, named);
@@ -289,7 +326,7 @@ std::size_t reply_fresh(Context& cx, const Request& request, const Source& sourc
 void reply_given(Context& cx, const Request& request, const Source& source, const Named& named, Consumer& consumer) {
     DeferredLength entries = cx.reply().deferred_array();
     std::size_t shown = request.claim_ms ? reply_overdue(cx, request, source, named, consumer) : 0;
-    if (shown == 0 || shown != request.count) shown = reply_fresh(cx, request, source, named, consumer, shown);
+    if (shown == 0 || !request.is_complete(cx, shown)) shown = reply_fresh(cx, request, source, named, consumer, shown);
     entries.end(shown);
 }
 
