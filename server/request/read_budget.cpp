@@ -45,6 +45,17 @@ bool ReadBudget::awaits_background_free(std::int64_t waited_us) const {
     return waited_us < kMaxWaitUs && lazy_free_.pending_bytes() > available_limit_bytes() / kSmallShareDivisor;
 }
 
+bool ReadBudget::awaits_readers() {
+    constexpr std::int64_t kMaxWaitUs = 1'000'000;
+    const std::uint64_t much = keyspace_.pool.size_bytes / 8;
+    if (allocatable_bytes() > much || client_bytes_() < held_bytes() + much) {
+        awaits_readers_since_us_ = kNeverUs;
+        return false;
+    }
+    awaits_readers_since_us_ = std::min(awaits_readers_since_us_, clock_.steady_us());
+    return clock_.steady_us() - awaits_readers_since_us_ < kMaxWaitUs;
+}
+
 // ---- The queues
 
 ReadBudget::Share* ReadBudget::choose_leader(Line& line) {
@@ -101,6 +112,11 @@ ReadBudget::Verdict ReadBudget::Share::ask(const Usage& usage) {
         ++budget_.counters.failed;
         return Verdict::fail;
     }
+    if (!is_queued() && usage.bytes > PoolRoom::kMinRequestBytes && budget_.awaits_readers()) {  // invariant 3
+        set_paused(awaits_readers_ = true);
+        return Verdict::pause;
+    }
+    if (std::exchange(awaits_readers_, false)) set_paused(false);
     if (line.leader == this) return ask_as_leader(usage);
     if (!is_queued()) {
         // The rest is for the small commands, and for what a turn allocates.

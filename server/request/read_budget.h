@@ -13,7 +13,8 @@
 // Invariants:
 //   1. Each ReadRole has its own leader and queue. So a leader never waits for a command that is queued behind it.
 //   2. A queued command keeps no index frozen, and no writer waiting.
-//   3. A leader is done when its reply is complete, whether or not the client reads it.
+//   3. A leader is done when its reply is complete, whether or not the client reads it. But before such replies fill the
+//      pool, large commands pause for up to a second, so that clients who do read are not closed.
 //
 // Not here: commands inside MULTI and scripts, which run at once and one at a time.
 #pragma once
@@ -23,7 +24,9 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
+#include <utility>
 
 #include "datatypes/command/slicer.h"
 #include "server/core/scheduler.h"
@@ -80,10 +83,17 @@ class ReadBudget {
         std::list<Share*>::iterator position_;
         std::int64_t paused_since_us_ = kNeverUs;
         std::int64_t idle_since_us_ = kNeverUs;
+        bool awaits_readers_ = false;
     };
 
-    ReadBudget(const Keyspace& keyspace, const LazyFree& lazy_free, const Memory& settings, const Clock& clock)
-        : keyspace_(keyspace), lazy_free_(lazy_free), settings_(settings), clock_(clock) {}
+    // `client_bytes` gives the buffers of all clients, including what their running commands hold.
+    ReadBudget(const Keyspace& keyspace, const LazyFree& lazy_free, const Memory& settings, const Clock& clock,
+               std::function<std::uint64_t()> client_bytes)
+        : keyspace_(keyspace),
+          lazy_free_(lazy_free),
+          settings_(settings),
+          clock_(clock),
+          client_bytes_(std::move(client_bytes)) {}
 
     [[nodiscard]] std::uint64_t limit_bytes() const;
     // Including the deleted values that readers still use, and the replies of other nodes.
@@ -112,12 +122,15 @@ class ReadBudget {
     [[nodiscard]] std::uint64_t available_limit_bytes() const;
     [[nodiscard]] bool is_small(const Usage& usage) const;
     [[nodiscard]] bool awaits_background_free(std::int64_t waited_us) const;
+    [[nodiscard]] bool awaits_readers();
     Share* choose_leader(Line& line);
 
     const Keyspace& keyspace_;
     const LazyFree& lazy_free_;
     const Memory& settings_;
     const Clock& clock_;
+    std::function<std::uint64_t()> client_bytes_;
+    std::int64_t awaits_readers_since_us_ = kNeverUs;
     std::array<Line, static_cast<std::size_t>(ReadRole::coordinator) + 1> lines_;
     std::uint64_t received_bytes_ = 0;
     std::size_t share_count_ = 0;

@@ -32,7 +32,11 @@ SlicedReplies::SlicedReplies(Server& server)
       pacer_(server.clock, server.settings.debug.slice_delay_us),
       interleaved_pacer_(server.clock, server.settings.debug.slice_delay_us),
       workers_(std::make_unique<Workers>([&server] { server.poller.post([] {}); })),
-      budget_(std::make_unique<ReadBudget>(server.keyspace, server.lazy_free, server.settings.memory, server.clock)) {}
+      budget_(std::make_unique<ReadBudget>(
+          server.keyspace, server.lazy_free, server.settings.memory, server.clock, [&server] {
+              return server.clients.memory_bytes() -
+                     std::min(server.clients.memory_bytes(), server.clients.idle_bytes());
+          })) {}
 
 SlicedReplies::~SlicedReplies() = default;
 

@@ -3,6 +3,7 @@
 import contextlib
 import random
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -261,6 +262,14 @@ def test_a_client_that_downloads_a_large_value_outlives_those_that_hold_memory(s
     assert downloader.read() == value
 
 
+def test_long_replies_wait_for_the_clients_that_are_reading_earlier_ones(start):
+    with (server := start(TIGHT)).client() as c, contextlib.ExitStack() as stack:
+        memory_loads.write(c, [("RPUSH", "list", VALUE)] * 1000 + [("SET", number, VALUE) for number in range(5000)])
+        readers = [stack.enter_context(server.client(timeout=hang_timeout(60))) for _ in range(12)]
+        with ThreadPoolExecutor(len(readers)) as threads:
+            assert all(threads.map(lambda reader: reader("LRANGE", "list", 0, -1) == [VALUE] * 1000, readers))
+
+
 def test_idle_cursors_are_closed_when_memory_is_short(start):
     target = full_cache(start, {"memory-limit": "128mb"})
     c = target.client()
@@ -352,6 +361,43 @@ def test_a_result_that_does_not_fit_is_refused(start, add, refused, fitting):
             assert refuses(c, *command), command
         for command, reply in fitting:
             wait_for(lambda: c(*command) == reply)  # refused results are freed in the background
+
+
+@with_and_without_threads
+def test_a_read_whose_reply_does_not_fit_gets_an_error_between_the_other_replies(start, threads):
+    with start({**TIGHT, **threads}).client() as c:
+        for number in range(2500):
+            c("XADD", "stream", "*", "field", member_of(number))
+        assert (c("SET", "target", "old"), c("HSET", "hash", "field", VALUE)) == ("OK", 1)
+        for command in ("XREAD", "STREAMS", "stream", 0), ("HMGET", "hash", *["field"] * 5000):
+            assert refuses(c, *command), command
+            before, refused, after = c.pipeline([("HGET", "hash", "field"), command, ("GET", "target")])
+            assert (before, refused.code, after) == (VALUE, "OOM", b"old")
+        assert memory(c, "memory_closed_clients") == 0
+
+
+@pytest.mark.parametrize("position, options", [(">", ()), (">", ("NOACK",)), (">", ("CLAIM", 0)), (0, ())])
+def test_xreadgroup_delivers_as_many_entries_as_fit(start, position, options):
+    with start(TIGHT).client() as c:
+        ids = [c("XADD", "stream", "*", "field", member_of(number)) for number in range(2500)]
+        assert c("XGROUP", "CREATE", "stream", "group", 0) == "OK"
+        if position == 0 or "CLAIM" in options:
+            while c("XREADGROUP", "GROUP", "group", "me", "COUNT", 100, "STREAMS", "stream", ">"):
+                pass
+        batches = []
+        while (reply := c("XREADGROUP", "GROUP", "group", "me", *options, "STREAMS", "stream", position)) and reply[0][1]:
+            batches.append([entry[0] for entry in reply[0][1]])
+            c("XACK", "stream", "group", *batches[-1])
+        assert len(batches) > 1 and sum(batches, []) == ids
+
+
+def test_a_long_slowlog_drops_its_oldest_entries(start):
+    with start({**TIGHT, "slowlog-log-slower-than": 0, "slowlog-max-len": 1_000_000}).client() as c:
+        for _ in range(20):
+            c.pipeline([("EXISTS", *["x" * 128] * 30)] * 1000)
+        assert 128 < c("SLOWLOG", "LEN") < 1000
+        assert c("SLOWLOG", "GET", 1)[0][3] == [b"SLOWLOG", b"LEN"]
+        assert memory(c, "used_memory") < 16 * MB
 
 
 def test_dump_and_lcs_of_a_large_string_are_refused_unless_they_fit(start):
