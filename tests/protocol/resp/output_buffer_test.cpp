@@ -322,7 +322,7 @@ TEST_CASE("output buffer: without memory, a bounded buffer stops growing and giv
 
 TEST_CASE("output buffer: undoing an overflow keeps the earlier bytes, unless they have overflowed too") {
     const absl::Cleanup restore = [] { set_max_malloced_bytes(UINT64_MAX); };
-    Random random{test::seed()};
+    Random random{test_seed()};
     const std::string text(10'000, 'x');
     for (int round = 0; round < 200; ++round) {
         OutputBuffer out;
