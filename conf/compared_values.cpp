@@ -3,12 +3,14 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/settings_view.h"
+#include "conf/user_limit_lines.h"
 #include "protocol/base/setting_profile.h"
 #include "protocol/base/words.h"
 
@@ -80,6 +82,17 @@ Value user_levels(const ComparedNode& node) {
         members[profile::escape(user)] =
             node.has_user(user) ? profile::Value{std::string{level_name(level)}, static_cast<std::uint64_t>(level)}
                                 : profile::Value{fmt::format("{}/no-such-user", level_name(level)), 0};
+    }
+    return profile::with_members(profile::Kind::protective, std::move(members));
+}
+
+// No limit protects data, so all have one rank.
+Value user_limits(const ComparedNode& node) {
+    profile::Members members;
+    for (const auto& [user, limit] : node.settings.clients.user_limits) {
+        std::string options = user_limit_options(limit);
+        std::ranges::replace(options, ' ', '/');
+        members[profile::escape(user)] = {std::move(options), 0};
     }
     return profile::with_members(profile::Kind::protective, std::move(members));
 }

@@ -28,6 +28,7 @@ Value encryption(const ComparedNode& node);
 Value eviction_scope(const ComparedNode& node);
 Value voter_count(const ComparedNode& node);
 Value user_levels(const ComparedNode& node);
+Value user_limits(const ComparedNode& node);
 Value stores(const ComparedNode& node);
 Value namespaces(const ComparedNode& node);
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // Rows: network, clients, TLS.
+#include "conf/compared_values.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/special_kinds.h"
+#include "conf/user_limit_lines.h"
 
 namespace keel {
 namespace {
@@ -74,6 +76,11 @@ void add_clients(Rows& rows) {
                            {kPublic, kLocal, Hook::file_limit}, "Maximum number of connected clients."));
     rows.push_back(integer("timeout", client<&Clients::idle_timeout_s>, {0, kMaxInt}, {kPublic, kLocal, kLive},
                            "Seconds after which an idle client is disconnected. 0 disables the timeout."));
+    rows.push_back(user_limit_lines(
+        {kPublic, compared::user_limits, kLive, ParameterFlag::multi_word},
+        "What one ACL user may take of this node. One line per user. Options: weight, from 1 to 100, its part of the "
+        "time while several users wait (10 by default); cpu, in percent of the main thread; requests and bandwidth, "
+        "per second; connections. A request over a ceiling waits."));
     rows.push_back(output_limits(
         {kPublic, kLocal, kLive, ParameterFlag::multi_word},
         "Output buffer limits for each client class: normal, replica or pubsub. A client is disconnected when it "

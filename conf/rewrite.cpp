@@ -153,7 +153,8 @@ std::string Config::rewritten(Bytes old_text, Scope scope) const {
         std::vector<std::string> lines;
         for (const std::string& value : parameter.file_values(settings)) lines.push_back(name + " " + value);
         // Behind the include, whose line would win otherwise; and points to save at add up, so they start afresh.
-        if (included && (name == "save" || name == "backing-store" || name == "namespace" || name == "site-peer"))
+        if (included && (name == "save" || name == "backing-store" || name == "namespace" || name == "site-peer" ||
+                         name == "user-limit"))
             lines.insert(lines.begin(), name + " \"\"");
         file.put(name, lines, included ? FileRewriter::Place::at_end : FileRewriter::Place::where_it_was);
     }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "conf/settings/clients.h"
 #include "conf/settings/memory.h"
 #include "datatypes/command/growth.h"
 #include "server/cluster/cluster_node.h"
@@ -38,10 +39,36 @@ class ServerGrowthLimits final : public Service, public GrowthLimits {
     const Server& server_;
 };
 
+// Connects the Shares, which the clients own, with the settings and the event loop.
+class UserLimitService final : public Service {
+  public:
+    explicit UserLimitService(Server& server)
+        : Service(server.services), server_(server), shares_(server.clients.shares()) {}
+
+    void apply_settings() override {
+        shares_.set_limits(server_.settings.clients.user_limits);
+        set_enabled(shares_.has_ceilings());
+    }
+    void cron() override {
+        constexpr unsigned kCallsBetweenRemovals = 100;
+        if (++calls_ % kCallsBetweenRemovals != 0 || server_.dispatcher.running() != nullptr) return;
+        shares_.remove_unused([this](Bytes user) { return server_.users.find(user) != nullptr; });
+    }
+    void reset_counters() override { shares_.reset_counters(); }
+    void settle() override { shares_.wake_throttled(); }
+    [[nodiscard]] std::int64_t next_work_us(std::int64_t /*now_us*/) const override { return shares_.next_wake_us(); }
+
+  private:
+    const Server& server_;
+    Shares& shares_;
+    unsigned calls_ = 0;
+};
+
 }  // namespace
 
 std::vector<std::unique_ptr<Service>> make_features(Server& server) {
     std::vector<std::unique_ptr<Service>> features;
+    features.push_back(std::make_unique<UserLimitService>(server));
     if (server.facts.sentinel) return features;
     features.push_back(std::make_unique<StrandedClients>(server.services, server.replication_deps));
     features.push_back(std::make_unique<ServerGrowthLimits>(server));

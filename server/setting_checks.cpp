@@ -112,6 +112,21 @@ void add_consistency_warnings(const Server& server, std::vector<std::string>& wa
     }
 }
 
+void add_user_limit_warnings(const Server& server, std::vector<std::string>& warnings) {
+    const std::string& of_replicas = server.settings.replication.primary_user;
+    for (const auto& [user, limit] : server.settings.clients.user_limits) {
+        if (server.users.find(user) == nullptr) {
+            warnings.push_back(fmt::format("`user-limit` names the user {}, which does not exist. Check the spelling",
+                                           quoted(user_data(user))));
+        } else if ((limit.has_ceiling() || limit.connections != 0) && (user == "default" || user == of_replicas)) {
+            warnings.push_back(
+                fmt::format("`user-limit` restricts the user {}. Replicas, Sentinels and monitoring that log in as "
+                            "that user can be delayed or refused. Give them another user",
+                            quoted(user_data(user))));
+        }
+    }
+}
+
 }  // namespace
 
 Status validate(const SettingsView& settings) {
@@ -141,6 +156,7 @@ Status check_restart(const Server& server) {
 std::vector<std::string> setting_warnings(const Server& server) {
     std::vector<std::string> warnings;
     add_consistency_warnings(server, warnings);
+    add_user_limit_warnings(server, warnings);
     if (ArrayPart::any() && !array::is_supported_by(server.settings.snapshot.compatible_with)) {
         warnings.emplace_back(
             "The data set has arrays, so snapshots will fail with this value of 'rdb-compatible-with'. Delete the "

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <string>
 
 namespace keel {
 
@@ -24,6 +26,21 @@ struct BytesOrPercent {
     }
 };
 
+// What one ACL user may take of this node. 0: no limit.
+struct UserLimit {
+    static constexpr std::uint64_t kDefaultWeight = 10;
+
+    std::uint64_t weight = kDefaultWeight;
+    std::uint64_t cpu_percent = 0;
+    std::uint64_t requests_per_s = 0;
+    std::uint64_t bytes_per_s = 0;
+    std::uint64_t connections = 0;
+
+    [[nodiscard]] bool has_ceiling() const { return cpu_percent != 0 || requests_per_s != 0 || bytes_per_s != 0; }
+    bool operator==(const UserLimit&) const = default;
+};
+using UserLimits = std::map<std::string, UserLimit, std::less<>>;  // by user name
+
 struct Clients {
     std::uint32_t max_clients = 10000;
     std::int32_t idle_timeout_s = 0;  // 0: never
@@ -34,6 +51,7 @@ struct Clients {
     std::uint64_t max_bulk_bytes = 512ULL << 20;  // the longest argument
     BytesOrPercent max_memory;                    // of all clients together; a share is one of maxmemory
     std::uint64_t tracking_table_max_keys = 1'000'000;
+    UserLimits user_limits;
 };
 
 }  // namespace keel

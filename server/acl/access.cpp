@@ -15,6 +15,7 @@
 #include "protocol/resp/errors.h"
 #include "server/acl/replication_access.h"
 #include "server/metrics/stats.h"
+#include "server/core/shares.h"
 #include "server/session/call.h"
 #include "server/session/client_info.h"
 #include "server/session/sessions.h"
@@ -47,6 +48,7 @@ void end_session(const Access& access, Session& session, bool after_reply) {
     if (session.authenticated) session.revoked_user = session.rights;
     session.rights = access.users.default_user();
     session.authenticated = false;
+    access.clients.shares().assign(session);
     access.clients.close(session, after_reply);
 }
 
@@ -253,9 +255,15 @@ bool welcome(const Access& access, Session& session, const std::vector<std::stri
         auto user = access.users.find(name);
         if (user == nullptr || !user->enabled()) continue;
         log_verbose("TLS: the client at {} is user '{}' by its certificate", session.peer_address, user_data(name));
+        if (!access.clients.shares().admit_connection(name, &session)) {
+            session.reply.error(errors::kTooManyClients);
+            access.clients.close(session, /*politely=*/true);
+            return false;
+        }
         session.rights = std::move(user);
         session.is_eventual = false;
         session.authenticated = session.known = true;
+        access.clients.shares().assign(session);
         return true;
     }
     ++counter(access.stats, Denied::certificate);

@@ -48,6 +48,11 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
         accepted.refusal = errors::kProtectedMode.text;  // sent after the handshake
         ++stats_.connections_rejected;
     }
+    if (users_.open() && accepted.refusal.empty() && !clients_.shares().admit_connection("default")) {
+        if (!incoming.tls) return refuse(incoming, accepted.peer, errors::kTooManyClients.text);
+        accepted.refusal = errors::kTooManyClients.text;
+        ++stats_.connections_rejected;
+    }
     if (incoming.tls) {
         accepted.tls = tls_.accept();
         if (accepted.tls == nullptr) return refuse(incoming, accepted.peer, errors::kTooManyClients.text);

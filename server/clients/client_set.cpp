@@ -24,6 +24,7 @@ ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView&
       stats_(stats),
       clock_(clock),
       lazy_free_(lazy_free),
+      shares_(*this, clock),
       budget_(stats, settings.debug.iteration_budget_us),
       sockets_(poller.epoll_descriptor(), settings, stats, clock),
       limits_({*this, by_id_, settings, stats, clock}),
@@ -31,7 +32,7 @@ ClientSet::ClientSet(Poller& poller, Dispatcher& dispatcher, const SettingsView&
              [this](Connection& connection) { writer_.write(connection); }}),
       offload_({sockets_, write_queue_, limits_, held_, dispatcher, settings, clock}),
       writer_({*this, sockets_, write_queue_, run_queue_, budget_, limits_, held_, offload_, stats}),
-      batch_({*this, dispatcher, run_queue_, write_queue_, budget_, limits_, settings, stats, clock}),
+      batch_({*this, dispatcher, run_queue_, write_queue_, budget_, limits_, shares_, settings, stats, clock}),
       reader_({*this, sockets_, run_queue_, write_queue_, budget_, limits_, offload_, batch_, settings, stats}),
       completions_({offload_, reader_, batch_, writer_, run_queue_, write_queue_, budget_, stats}),
       busy_({*this, dispatcher, sockets_, run_queue_, write_queue_, limits_, offload_, completions_, reader_, batch_,
@@ -61,6 +62,7 @@ Session& ClientSet::adopt(Accepted accepted) {
     connection.refusal = accepted.refusal;
     session.created_ms = session.last_used_ms = clock_.wall_ms();
     if (on_open_) on_open_(session);
+    shares_.assign(session);
     by_id_.emplace(id, std::move(owned));
     limits_.account(connection);
     if (!sockets_.add(connection)) close(session);
@@ -89,6 +91,8 @@ void ClientSet::pushed_to(Session& session) {
 void ClientSet::wake(Session& session) {
     Connection& connection = connection_of(session);
     const bool has_late_reply = session.parked == Parked::no;
+    if (has_late_reply && session.has_ceiling) [[unlikely]]
+        shares_.charge_late_reply(session);
     if (!has_late_reply || session.output.bytes() < limits_.high_water(connection)) return run_queue_.wake(connection);
     session.parked = Parked::output;
     write_queue_.add(connection);  // the writer resumes it
@@ -129,7 +133,7 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     const std::uint64_t executed_before = stats_.loop.execute_ns + stats_.loop.record_ns;
     const std::uint64_t passes_before = stats_.parse_passes;
 
-    const std::span<Connection* const> queued = run_queue_.begin_turn();
+    const std::span<Connection* const> queued = run_queue_.begin_turn(shares_.has_several_users());
     budget_.refill();
     if (offload_.has_threads()) offload_.begin_turn(ready);
     reader_.serve_ready(ready);
@@ -141,6 +145,7 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
         // New input, each replica and the queued clients have a budget each, so the first client always makes progress.
         if (served <= run_queue_.replicas()) {
             batch_.run();
+            run_queue_.end_new_input();
             budget_.refill();
         }
         if (queued[served]->resumed) batch_.run();  // it would lose its place if it were postponed again
@@ -151,6 +156,8 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     offload_.submit_receives();
     batch_.run();
     run_queue_.end_turn(served);
+    if (run_queue_.handshake_count() != 0) [[unlikely]]
+        serve_handshakes();
 
     const std::uint64_t took = CycleClock::ns(CycleClock::ticks() - started);
     const std::uint64_t executed = stats_.loop.execute_ns + stats_.loop.record_ns - executed_before;
@@ -158,6 +165,16 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     stats_.loop.read_ns += took > executed ? took - executed : 0;
     if (stats_.parse_passes != passes_before) ++stats_.loop.cycles_with_input;
     return served + ready.size() + returned + sent;
+}
+
+// They have a budget of their own, so that neither they nor the connected clients can starve the others.
+[[gnu::noinline]] void ClientSet::serve_handshakes() {
+    budget_.refill();
+    for (std::size_t left = run_queue_.handshake_count(); left > 0 && !budget_.spent(); --left) {
+        if (Connection* const connection = run_queue_.take_handshake()) reader_.serve_handshake(*connection);
+    }
+    offload_.submit_receives();
+    batch_.run();
 }
 
 void ClientSet::flush() {
@@ -191,6 +208,7 @@ void ClientSet::bury(Connection& connection) {
     if (connection.buried) return;
     connection.buried = true;
     limits_.release(connection);
+    shares_.release(connection);
     sockets_.remove(connection);
     batch_.remove(connection);
     run_queue_.remove(connection);

@@ -35,6 +35,7 @@
 #include "server/clients/run_queue.h"
 #include "server/clients/turn_budget.h"
 #include "server/clients/write_queue.h"
+#include "server/core/shares.h"
 #include "server/session/sessions.h"
 
 namespace keel {
@@ -101,6 +102,8 @@ class ClientSet final : public Sessions {
     [[nodiscard]] bool is_sending(Session& session) const override { return connection_of(session).sending; }
     void wake(Session& session) override;
     void wake_all(Parked why) override;
+    [[nodiscard]] Shares& shares() override { return shares_; }
+    [[nodiscard]] const Shares& shares() const { return shares_; }
 
     // ---- Limits: see client_limits.h ----
 
@@ -138,6 +141,7 @@ class ClientSet final : public Sessions {
 
   private:
     [[nodiscard]] static bool is_gone(const Connection& connection);
+    void serve_handshakes();
     void free_buried();
     void free_output(Connection& connection);
     void bury(Connection& connection);
@@ -153,6 +157,7 @@ class ClientSet final : public Sessions {
     std::function<void(Session&)> on_open_;
     std::function<void(Session&)> on_close_;
 
+    Shares shares_;
     TurnBudget budget_;
     RunQueue run_queue_;
     WriteQueue write_queue_;

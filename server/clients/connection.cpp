@@ -15,6 +15,7 @@ Connection::Connection(std::uint64_t session_id, int socket, std::unique_ptr<Tls
                        const RequestLimits& limits, std::size_t share_bytes)
     : Session(session_id), tls(std::move(channel)), output_mark(share_bytes), parser(limits) {
     fd = socket;
+    if (tls != nullptr) handshake = Handshake::awaited;
 }
 
 Connection::~Connection() = default;
@@ -60,7 +61,7 @@ bool Connection::has_output() const {
 }
 
 bool Connection::has_postponed_requests() const {
-    if (parked == Parked::deferred || parked == Parked::room) return true;
+    if (parked == Parked::deferred || parked == Parked::room || parked == Parked::throttled) return true;
     const bool waits_for_output = parked == Parked::output && known && client_class != ClientClass::replica;
     if (!resumed && !waits_for_output && !(parked == Parked::blocked && is_slicing)) return false;
     // The parser holds a request that has a large argument. The socket is not read while a request is postponed.

@@ -31,6 +31,9 @@ namespace keel {
 
 class TlsChannel;
 
+// Of TLS. `awaited`: nothing has been read yet.
+enum class Handshake : std::uint8_t { none, awaited, begun };
+
 // A client's session is always one of these (a script or a replica's link has a plain Session).
 struct Connection final : Session {
     // `channel` is null where there is no TLS.
@@ -72,6 +75,7 @@ struct Connection final : Session {
     bool news = false;       // meanwhile there was more to read,
     bool more_said = false;  //   or to write
 
+    Handshake handshake = Handshake::none;
     std::uint8_t large_copies = 1;  // how many times the command holds `large_bytes` in memory
 
     RequestParser parser;

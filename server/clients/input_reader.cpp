@@ -83,7 +83,10 @@ void InputReader::on_ready(Connection& connection, std::uint32_t ready, const Re
     if ((ready & (EPOLLRDHUP | EPOLLPRI)) != 0) [[unlikely]]
         note_behind(connection, ready);
     if (ahead.at != nullptr) return take_received(connection, ahead);
-    if ((ready & EPOLLIN) != 0) return deps_.budget.spent() ? deps_.run_queue.read_again(connection) : read(connection);
+    if ((ready & EPOLLIN) != 0) {
+        const bool must_queue = deps_.budget.spent() || connection.handshake != Handshake::none;
+        return must_queue ? deps_.run_queue.read_again(connection) : read(connection);
+    }
     // The client shut down its sending side while reading from it is disabled.
     if ((ready & EPOLLRDHUP) == 0) return;
     connection.ending = true;
@@ -101,6 +104,15 @@ void InputReader::serve_queued(Connection& connection) {
     }
     // If reading is disabled, epoll reports the data when it is enabled again.
     if (rereads && !connection.buried && (connection.events & EPOLLIN) != 0) read(connection);
+}
+
+// A client that has hung up after its first message cannot complete a handshake, so none is computed.
+void InputReader::serve_handshake(Connection& connection) {
+    if (connection.handshake == Handshake::awaited) {
+        if (connection.hung_up) return deps_.sessions.close(connection);
+        connection.handshake = Handshake::begun;
+    }
+    serve_queued(connection);
 }
 
 // ---- Reading ahead ----
@@ -200,7 +212,7 @@ void InputReader::read_pending(Connection& connection) {
         !connection.known && connection.input.size() >= ClientLimits::kUnauthenticatedBytes;
     // A deferred request must still run if the client has closed its connection meanwhile.
     if (connection.parked == Parked::room || connection.parked == Parked::deferred ||
-        (connection.parked != Parked::no && at_unauthenticated_limit)) {
+        connection.parked == Parked::throttled || (connection.parked != Parked::no && at_unauthenticated_limit)) {
         connection.unread = true;  // RunQueue::wake schedules the read
         return;
     }
@@ -285,6 +297,8 @@ ssize_t InputReader::receive_tls(Connection& connection, std::span<char> room, s
 
 void InputReader::handle_tls_state(Connection& connection, bool failed) {
     TlsChannel& tls = *connection.tls;
+    if (connection.handshake != Handshake::none) [[unlikely]]
+        connection.handshake = tls.established() ? Handshake::none : Handshake::begun;
     if (failed) {
         log_warning("Error {} a client connection: {} (addr={} laddr={})",
                     tls.established() ? "reading from" : "accepting", tls.error(), connection.peer_address,

@@ -66,6 +66,7 @@ class InputReader {
     void serve_ready(std::span<const epoll_event> ready);
     // Serves a connection of the RunQueue.
     void serve_queued(Connection& connection);
+    void serve_handshake(Connection& connection);
 
     // ---- For receives that an I/O thread or an IoBatch has made ----
 

@@ -119,6 +119,7 @@ void OutputWriter::write(Connection& connection) {
             if (errno == EINTR) continue;
             if (errno == EAGAIN) break;
             if (!connection.has_postponed_requests()) return deps_.sessions.close(session);
+            session.is_unreachable = true;
             ::shutdown(connection.fd, SHUT_WR);  // no later reply may follow the gap
             const std::size_t dropped = std::min(share, session.output.bytes());
             session.output.consume(dropped);

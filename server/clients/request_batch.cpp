@@ -248,7 +248,20 @@ void RequestBatch::prepare() {
     prefetch.fetch();
 }
 
-template <TraceMode kMode>
+bool RequestBatch::yield_to_other_users(Connection& connection, const Call& call) {
+    if (!deps_.run_queue.is_ahead(*connection.share.of)) return false;
+    if (!can_be_postponed(connection, call) || is_between_servers(connection, call)) return false;
+    postpone(connection, running_index(), false);
+    return true;
+}
+
+// `share` is that of the session before the request.
+void RequestBatch::charge(Session& session, const Call& call, Share& share, std::uint64_t cpu_ns) {
+    if (deps_.run_queue.is_contended()) deps_.run_queue.charge(share, cpu_ns);
+    if (session.has_ceiling) deps_.shares.charge(session, call);
+}
+
+template <TraceMode kMode, bool kCharges>
 [[gnu::always_inline]] inline void RequestBatch::execute_items() {
     for (Item& item : items_) {
         Connection* const connection = item.connection;
@@ -259,9 +272,13 @@ template <TraceMode kMode>
         if (deps_.budget.is_out_of_time()) [[unlikely]] {
             if (can_be_postponed(session, item.call)) return postpone(running_index());
         }
+        if (kCharges && yield_to_other_users(*connection, item.call)) continue;
+        Share* const share = kCharges ? session.share.of : nullptr;
+        const std::uint64_t cpu_before = kCharges ? session.cpu_ns : 0;
         running_ = connection;
         const Ran ran = execute_request<kMode>(deps_.dispatcher, session, item.call);
         running_ = nullptr;
+        if (kCharges && ran == Ran::done) charge(session, item.call, *share, session.cpu_ns - cpu_before);
         deps_.write_queue.add(*connection);
         if (ran == Ran::parked) [[unlikely]] {
             look_ahead(*connection);
@@ -280,9 +297,14 @@ template <TraceMode kMode>
     }
 }
 
-[[gnu::noinline]] void RequestBatch::execute_items_with_traces() {
-    if (deps_.dispatcher.traces().mode() == TraceMode::samples) return execute_items<TraceMode::samples>();
-    execute_items<TraceMode::holds>();
+[[gnu::noinline]] void RequestBatch::execute_observed_items() {
+    const TraceMode mode = deps_.dispatcher.traces().mode();
+    if (!deps_.run_queue.is_contended() && !deps_.shares.has_ceilings())
+        return mode == TraceMode::samples ? execute_items<TraceMode::samples, false>()
+                                          : execute_items<TraceMode::holds, false>();
+    if (mode == TraceMode::none) return execute_items<TraceMode::none, true>();
+    return mode == TraceMode::samples ? execute_items<TraceMode::samples, true>()
+                                      : execute_items<TraceMode::holds, true>();
 }
 
 void RequestBatch::run() {
@@ -292,10 +314,11 @@ void RequestBatch::run() {
     if (items_.empty()) return;
     prepare();
     deps_.dispatcher.begin_laps();
-    if (deps_.dispatcher.traces().mode() != TraceMode::none)
-        execute_items_with_traces();
+    if (deps_.dispatcher.traces().mode() != TraceMode::none || deps_.run_queue.is_contended() ||
+        deps_.shares.has_ceilings())
+        execute_observed_items();
     else [[likely]]
-        execute_items<TraceMode::none>();
+        execute_items<TraceMode::none, false>();
     deps_.dispatcher.end_batch();
     items_.clear();
     words_.clear();
@@ -349,16 +372,16 @@ void RequestBatch::take_back(Connection& connection, std::size_t from) {
     const Connection* const last_served = from == 0 ? nullptr : items_[from - 1].connection;
     for (std::size_t i = from; i < items_.size(); ++i) {
         Connection* connection = items_[i].connection;
-        if (connection == nullptr) continue;
-        take_back(*connection, i);
-        if (connection->parked != Parked::no) continue;
-        if (connection == last_served || connection == parsing_) {
-            connection->parked = Parked::output;
-            deps_.write_queue.add(*connection);
-        } else {
-            deps_.run_queue.wake(*connection);
-        }
+        if (connection != nullptr) postpone(*connection, i, connection == last_served);
     }
+}
+
+void RequestBatch::postpone(Connection& connection, std::size_t from, bool was_served) {
+    take_back(connection, from);
+    if (connection.parked != Parked::no) return;
+    if (!was_served && &connection != parsing_) return deps_.run_queue.wake(connection);
+    connection.parked = Parked::output;
+    deps_.write_queue.add(connection);
 }
 
 void RequestBatch::remove(const Connection& connection) {

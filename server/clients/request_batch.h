@@ -34,6 +34,7 @@ class Clock;
 class Dispatcher;
 class RunQueue;
 class Sessions;
+class Shares;
 class TurnBudget;
 class WriteQueue;
 struct Stats;
@@ -48,6 +49,7 @@ class RequestBatch {
         WriteQueue& write_queue;
         const TurnBudget& budget;
         ClientLimits& limits;
+        Shares& shares;
         SettingsView settings;
         Stats& stats;
         const Clock& clock;
@@ -107,13 +109,17 @@ class RequestBatch {
     std::size_t add_plain(Connection& connection, Bytes input);
     void keep_rest(Connection& connection, Bytes rest);
     void prepare();
-    template <TraceMode kMode>
+    // `kCharges`: for the weights and ceilings of users.
+    template <TraceMode kMode, bool kCharges>
     void execute_items();
-    void execute_items_with_traces();
+    void execute_observed_items();
+    bool yield_to_other_users(Connection& connection, const Call& call);
+    void charge(Session& session, const Call& call, Share& share, std::uint64_t cpu_ns);
     bool run_before(Bytes rest);
     void look_ahead(const Connection& connection);
     void take_back(Connection& connection, std::size_t from);
     void postpone(std::size_t from);
+    void postpone(Connection& connection, std::size_t from, bool was_served);
     [[nodiscard]] std::size_t running_index() const { return static_cast<std::size_t>(running_item_ - items_.data()); }
 
     const Dependencies deps_;

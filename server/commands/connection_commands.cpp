@@ -61,9 +61,12 @@ Status ConnectionCommands::authenticate(Context& cx, Bytes user, Bytes password)
     auto rights = server_.users.authenticate(user, password);
     server_.audit.record_login(user, session.peer_address, rights != nullptr, LoginMethod::password);
     if (rights == nullptr) return acl::refused_login(server_.access, session, cx.args.words()[0], user);
+    Shares& shares = server_.clients.shares();
+    if (!shares.admit_connection(rights->name(), &session)) return errors::kTooManyClients;
     session.rights = std::move(rights);
     session.is_eventual = false;
     session.authenticated = session.known = true;
+    shares.assign(session);
     return {};
 }
 
@@ -169,6 +172,7 @@ Status ConnectionCommands::reset(Context& cx) {
     session.consistency.level.reset();
     session.consistency.timeout_ms = 0;
     acl::greet(server_.users, session);
+    server_.clients.shares().assign(session);
     cx.reply().simple("RESET");
     return {};
 }

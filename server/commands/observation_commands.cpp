@@ -20,7 +20,10 @@ Status ObservationCommands::info(Context& cx) {
             std::any_of(wanted.begin(), wanted.end(), [](Bytes word) { return equal_nocase(word, "keysizes"); });
         server_.key_sizes.ask(by_name ? KeySizes::Wish::now : KeySizes::Wish::by_the_way);
     }
-    cx.reply().verbatim("txt", info_text(server_, wanted, session_of(cx).name));
+    const Session& session = session_of(cx);
+    const bool shows_users = info_shows(server_, wanted, "users") && session.rights != nullptr &&
+                             session.rights->may_run(*server_.users.commands().find("acl|users"));
+    cx.reply().verbatim("txt", info_text(server_, wanted, session.name, shows_users));
     return {};
 }
 

@@ -115,8 +115,10 @@ void TransactionCommands::run(Session& session, CommandQueue& queue) {
     // What still lies in its batch was fetched with it.
     if (kept.size() > 1) server_.dispatcher.prefetch(kept, session);
     session.deny_blocking = true;
+    const std::uint64_t cpu_ns = session.cpu_ns;
     for (Call& call : kept) run(session, call);
     for (Call* call : queue.lent()) run(session, *call);
+    session.cpu_ns = cpu_ns;  // the time of EXEC includes theirs
     session.deny_blocking = false;
 }
 

@@ -10,6 +10,7 @@
 #include "server/acl/users.h"
 #include "server/cluster/cluster_node.h"
 #include "server/core/request_tracer.h"
+#include "server/core/shares.h"
 #include "server/session/sessions.h"
 
 namespace keel {
@@ -177,6 +178,8 @@ Status ShardSessions::begin_request(Context& cx, Link& link) {
     KEEL_DCHECK(user->name() == link.user->name() || may_act_as_others(*link.user));  // invariant 2
     session.rights = std::move(user);
     session.is_eventual = false;
+    session.share.is_shard_link = true;
+    deps_.clients.shares().assign(session);
     session.db_index = static_cast<int>(db);
     session.reply.set_protocol(static_cast<int>(protocol));
     link.request = std::make_shared<Request>(*this, session.db_index, std::move(*assignment), payload,

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "conf/user_limit_lines.h"
 #include "server/acl/permitted_keys.h"
 #include "server/cluster/cluster_node.h"
 #include "server/core/request_tracer.h"
@@ -169,6 +170,24 @@ void write_prefixes(Server& server, const acl::User& user, JsonWriter& json) {
     });
 }
 
+void write_users(Server& server, const acl::User& /*user*/, JsonWriter& json) {
+    std::vector<Shares::Report> reports = server.clients.shares().report();
+    std::ranges::stable_sort(reports, std::greater{}, [](const Shares::Report& one) { return one.usage.cpu_ns; });
+    reports.resize(std::min(reports.size(), kMaxTableRows));
+    json.key("rows").array([&] {
+        for (const Shares::Report& report : reports) {
+            json.object([&] {
+                json.member("user", report.user);
+                json.member("limits", report.limit == nullptr ? std::string{} : user_limit_options(*report.limit));
+                json.member("connections", report.connections);
+                json.member("requests", report.usage.requests);
+                json.member("cpu_us", report.usage.cpu_ns / 1000);
+                json.member("throttled_us", report.throttled_us);
+            });
+        }
+    });
+}
+
 void write_shard(const cluster::Node& primary, JsonWriter& json) {
     json.member("id", primary.id);
     json.member("address", host_and_port(primary.at.ip, primary.at.port != 0 ? primary.at.port : primary.at.tls_port));
@@ -202,9 +221,13 @@ struct DashboardTable {
 };
 
 constexpr DashboardTable kDashboardTables[] = {
-    {"slowlog", "slowlog|get", write_slow_commands},       {"slow_requests", "latency|requests", write_slow_requests},
-    {"hot_keys", "hotkeys|get", write_hot_keys},           {"big_keys", "memory|prefixes", write_big_keys, true},
-    {"prefixes", "memory|prefixes", write_prefixes, true}, {"slots", "cluster|slots", write_slot_map},
+    {"slowlog", "slowlog|get", write_slow_commands},
+    {"slow_requests", "latency|requests", write_slow_requests},
+    {"hot_keys", "hotkeys|get", write_hot_keys},
+    {"big_keys", "memory|prefixes", write_big_keys, true},
+    {"prefixes", "memory|prefixes", write_prefixes, true},
+    {"slots", "cluster|slots", write_slot_map},
+    {"users", "acl|users", write_users},
 };
 
 void write_table(const DashboardTable& table, Server& server, const acl::User& user, JsonWriter& json) {

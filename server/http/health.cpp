@@ -38,6 +38,7 @@ using Problems = std::vector<Problem>;
 constexpr Bytes kCritical = "critical";
 constexpr Bytes kWarning = "warning";
 constexpr std::int64_t kMaxHealthyLagUs = 10'000'000;
+constexpr std::int64_t kMaxHealthyThrottleUs = 60'000'000;
 
 bool is_near_limit(std::uint64_t value, std::uint64_t limit) { return limit != 0 && value >= limit - limit / 10; }
 
@@ -46,6 +47,10 @@ void check_process(const Server& server, Problems& out) {
         out.push_back({"clients_near_limit", kWarning,
                        fmt::format("{} of {} client connections are in use.", server.clients.count(), limit),
                        "Raise maxclients, or find leaked connections with CLIENT LIST."});
+    if (const std::size_t users = server.clients.shares().throttled_for(kMaxHealthyThrottleUs).size(); users != 0)
+        out.push_back({"user_throttled", kWarning,
+                       fmt::format("Users whose requests have been waiting for a ceiling for a minute: {}.", users),
+                       "INFO users shows them. Raise their user-limit, or reduce their load."});
     if (server.scripting->runner.busy())
         out.push_back({"script_busy", kCritical, "A script is running for so long that other commands get BUSY.",
                        "Stop it with SCRIPT KILL or FUNCTION KILL. If it has written, wait or use SHUTDOWN NOSAVE."});

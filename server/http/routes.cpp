@@ -62,8 +62,9 @@ HttpResponse dashboard_file(Bytes path) {
 HttpResponse route_for_user(Server& server, const acl::User& user, Bytes path) {
     constexpr Bytes kJson = "application/json";
     if (path == "/metrics") {
+        const auto samples = scrape(server, may_run(server, user, "acl|users"));
         return {.content_type = "text/plain; version=0.0.4; charset=utf-8",
-                .make_body = [samples = scrape(server)] { return samples->prometheus_text(); }};
+                .make_body = [samples] { return samples->prometheus_text(); }};
     }
     if (path == "/api/status") return {.body = dashboard_status(server, user), .content_type = kJson};
     if (path == "/api/tables") return {.body = dashboard_tables(server, user), .content_type = kJson};

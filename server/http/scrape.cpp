@@ -57,9 +57,9 @@ void sample_slow_events(const Server& server, MetricSink& out) {
 
 }  // namespace
 
-std::shared_ptr<const MetricSamples> scrape(const Server& server) {
+std::shared_ptr<const MetricSamples> scrape(const Server& server, bool shows_users) {
     auto samples = std::make_shared<MetricSamples>(server.settings.latency.percentiles);
-    report_info(server, *samples);
+    report_info(server, *samples, shows_users);
     if (server.cluster) report_cluster_info(*server.cluster, *samples);
     sample_identity(server, *samples);
     sample_slow_events(server, *samples);

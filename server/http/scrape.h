@@ -12,6 +12,6 @@ namespace keel {
 struct Server;
 
 // O(clients + commands + databases).
-[[nodiscard]] std::shared_ptr<const MetricSamples> scrape(const Server& server);
+[[nodiscard]] std::shared_ptr<const MetricSamples> scrape(const Server& server, bool shows_users);
 
 }  // namespace keel

@@ -28,6 +28,7 @@ struct Section {
 constexpr Section kSections[] = {
     {"server", "Server", Shown::usually, info::server, true},
     {"clients", "Clients", Shown::usually, info::clients, true},
+    {"users", "Users", Shown::if_all, info::users},
     {"memory", "Memory", Shown::usually, info::memory},
     {"tier", "Tier", Shown::if_all, info::tiers},
     {"stores", "Stores", Shown::if_all, info::backing_stores},
@@ -92,18 +93,19 @@ std::string system_name() {
     return fmt::format("{} {} {}", name.sysname, name.release, name.machine);
 }
 
-void report_info(const Server& server, MetricSink& out) {
+void report_info(const Server& server, MetricSink& out, bool shows_users) {
     static constexpr Bytes kAll[] = {"all", "debug"};
     for (const Section& section : kSections) {
+        if (section.name == "users" && !shows_users) continue;
         if (section.name != "keysizes" && shows(server, kAll, section)) section.write(server, out);
     }
 }
 
-std::string info_text(const Server& server, std::span<const Bytes> wanted, Bytes client_name) {
+std::string info_text(const Server& server, std::span<const Bytes> wanted, Bytes client_name, bool shows_users) {
     // redis_exporter before 1.81 reports 0 keys for a `db<n>` line with more than four fields.
     InfoText out{client_name != "redis_exporter"};
     for (const Section& section : kSections) {
-        if (!shows(server, wanted, section)) continue;
+        if (!shows(server, wanted, section) || (section.name == "users" && !shows_users)) continue;
         out.heading(section.heading);
         section.write(server, out);
     }

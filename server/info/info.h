@@ -22,10 +22,12 @@ class MetricSink;
 struct Server;
 
 // `wanted`: names of sections, in any case; none means "default". O(clients + commands).
-[[nodiscard]] std::string info_text(const Server& server, std::span<const Bytes> wanted = {}, Bytes client_name = {});
+// `shows_users`: the reader may run ACL USERS.
+[[nodiscard]] std::string info_text(const Server& server, std::span<const Bytes> wanted = {}, Bytes client_name = {},
+                                    bool shows_users = false);
 
 // Reports every section but `keysizes`, which would need a scan of all keys.
-void report_info(const Server& server, MetricSink& out);
+void report_info(const Server& server, MetricSink& out, bool shows_users);
 
 // Values that INFO shares with the metrics port.
 [[nodiscard]] bool reports_as_replica(const Server& server);

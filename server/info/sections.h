@@ -14,6 +14,7 @@ namespace info {
 
 void server(const Server& server, MetricSink& out);
 void clients(const Server& server, MetricSink& out);
+void users(const Server& server, MetricSink& out);
 void memory(const Server& server, MetricSink& out);
 void tiers(const Server& server, MetricSink& out);
 void backing_stores(const Server& server, MetricSink& out);

@@ -20,6 +20,7 @@
 #include "server/metrics/catalog/stats.h"
 #include "server/metrics/catalog/stores.h"
 #include "server/metrics/catalog/tier.h"
+#include "server/metrics/catalog/users.h"
 #include "server/metrics/metric.h"
 
 namespace keel {
@@ -27,6 +28,7 @@ namespace keel {
 inline constexpr MetricSection kMetricSections[] = {
     {"## server", "", catalog::kServer},
     {"## clients", "", catalog::kClients},
+    {"## users", "It needs the permission for ACL USERS. See [Limits for users](user-limits.md).", catalog::kUsers},
     {"## memory", "", catalog::kMemory},
     {"## tier", "See [More data than memory](../guides/tiering.md).", catalog::kTier},
     {"## stores", "See [Backing stores](../guides/backing-stores.md).", catalog::kStores},

@@ -45,11 +45,11 @@ std::string format_traceparent(const TraceContext& context) {
 
 Bytes phase_name(RequestPhase phase) {
     static constexpr Bytes kNames[] = {
-        "execution",    "queue",          "pause",         "eviction",   "effects",          "aof_write",
-        "fsync",        "quorum",         "write_through", "keys",       "acknowledgements", "migration",
-        "locked_keys",  "cold_value",     "database",      "store_job",  "store_sync",       "read_view",
-        "sliced_reply", "precomputation", "session_read",  "slot_order", "slot_handover",    "state_file",
-        "sites",        "site_request",   "shutdown"};
+        "execution",  "queue",        "pause",          "eviction",      "throttled",  "effects",
+        "aof_write",  "fsync",        "quorum",         "write_through", "keys",       "acknowledgements",
+        "migration",  "locked_keys",  "cold_value",     "database",      "store_job",  "store_sync",
+        "read_view",  "sliced_reply", "precomputation", "session_read",  "slot_order", "slot_handover",
+        "state_file", "sites",        "site_request",   "shutdown"};
     static_assert(std::size(kNames) == kRequestPhaseCount);
     return kNames[static_cast<std::size_t>(phase)];
 }

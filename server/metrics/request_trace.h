@@ -41,6 +41,7 @@ enum class RequestPhase : std::uint8_t {
     queue,      // the wait has ended, and the event loop serves other clients first
     pause,      // CLIENT PAUSE, a failover or a shutdown
     eviction,
+    throttled,  // a ceiling of `user-limit`
     // Known only after the request has ended: see RequestTracer::record_delay().
     effects,
     aof_write,

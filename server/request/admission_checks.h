@@ -29,6 +29,7 @@
 #include "server/audit/audit_log.h"
 #include "server/cluster/slot_router.h"
 #include "server/core/cold_keys.h"
+#include "server/core/shares.h"
 #include "server/core/waiters.h"
 #include "server/memory/reclaimer.h"
 #include "server/namespaces/feed_growth.h"
@@ -80,6 +81,25 @@ struct Authentication {
             return request.verdict_of(check_reservation(server, session, request.call()));
         const Command* const command = request.call().command;
         return command != nullptr && command->is(Flag::no_auth) ? Verdict::pass : request.refuse(errors::kNoAuth);
+    }
+};
+
+// A request over a ceiling waits. An error would let later writes of a pipeline overtake it.
+struct UserCeiling {
+    static constexpr Origin kOrigins = Origin::client;
+    static bool is_active(const auto& /*server*/, const Session& session) { return session.has_ceiling; }
+    static bool passes_simple(auto& /*server*/, const Session& session, const Call& /*call*/) {
+        return !session.share.of->may_be_in_debt();
+    }
+    template <Origin>
+    static Verdict check(auto& /*server*/, Session& session, Request& request) {
+        static constexpr ErrorText kAbandonedRead{"ERR The client has disconnected"};
+        const Call& call = request.call();
+        if (session.share.is_shard_link || !session.share.of->must_wait(session, call)) return Verdict::pass;
+        const bool is_read = call.command != nullptr && call.command->is(Flag::readonly) && !session.in_transaction();
+        if (session.is_unreachable && is_read) return request.refuse(kAbandonedRead);
+        session.share.of->park(session);
+        return Verdict::wait;
     }
 };
 

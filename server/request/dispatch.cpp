@@ -137,11 +137,12 @@ namespace {
 }
 
 // Begins a lap after work that no command's duration includes, except for `counted_ns`. That work still uses the time of
-// this iteration.
-[[gnu::noinline]] void charge_since(Server& server, std::uint64_t ticks, std::uint64_t counted_ns = 0) {
+// this iteration. Returns its duration.
+[[gnu::noinline]] std::uint64_t charge_since(Server& server, std::uint64_t ticks, std::uint64_t counted_ns = 0) {
     server.dispatcher.begin_laps();
     const std::uint64_t took_ns = CycleClock::ns(server.dispatcher.lap() - ticks);
     server.clients.budget().charge(took_ns - std::min(took_ns, counted_ns));
+    return took_ns;
 }
 
 // A read has changed nothing, so its client gets an error instead of being closed.
@@ -194,6 +195,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     server_.stats.loop.execute_ns += took_ns;
     ++command.stats.calls;
     command.stats.ns += took_ns;
+    session.cpu_ns += took_ns;
     if (server_.settings.latency.tracking) {
         if (!command.stats.histogram) [[unlikely]] {
             command.stats.histogram = std::make_unique<std::uint64_t[]>(LatencyHistogram::kSteps);
@@ -261,6 +263,7 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     const std::uint64_t ended = std::exchange(lap_, CycleClock::ticks());
     const std::uint64_t indexing_ns = CycleClock::ns(lap_ - ended);
     running_->command->stats.ns += indexing_ns;
+    session_of(cx_).cpu_ns += indexing_ns;
     server_.stats.loop.execute_ns += indexing_ns;
     traces_.on_effects(running_session_, ended);
     if (server_.clients.budget().spent()) server_.sliced_replies.yield(cx_);
@@ -279,7 +282,8 @@ DueKeys Dispatcher::due_keys_for(const Session& session, const Command& command)
     audit_blocking(server_, session, call);
     server_.after_command.drain();
     if (server_.keyspace.changes.has_records()) report_key_changes();
-    charge_since(server_, lap_);
+    const std::uint64_t took_ns = charge_since(server_, lap_);
+    if (!session.is_slicing) session.cpu_ns += took_ns;  // a first slice is counted with the others
 }
 
 template <Dispatcher::Time time>
@@ -457,7 +461,7 @@ Ran Dispatcher::execute_checked(Session& session, Call& call) {
     begin_reply(session);
     if (verdict == Verdict::refuse) [[unlikely]] {
         reject(session, call, admission_.take_refusal());
-        charge_since(server_, lap_);
+        session.cpu_ns += charge_since(server_, lap_);
     } else if (session.in_transaction() && !call.command->is(Flag::unqueued)) [[unlikely]] {
         queue(session, call);
     } else {

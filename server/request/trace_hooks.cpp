@@ -23,6 +23,7 @@ bool replies_may_wait_for_disk(const SettingsView& settings) {
 RequestPhase phase_of_parked(const Waiters& waiters, const Session& session) {
     if (session.parked == Parked::paused) return RequestPhase::pause;
     if (session.parked == Parked::room) return RequestPhase::eviction;
+    if (session.parked == Parked::throttled) return RequestPhase::throttled;
     return waiters.phase_of(session);
 }
 

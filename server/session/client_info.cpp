@@ -22,6 +22,7 @@ std::string client_flags(const Session& session) {
     if (session.subscribed()) out += 'P';
     if (session.in_transaction()) out += 'x';
     if (session.parked != Parked::no && session.parked != Parked::output) out += 'b';
+    if (session.parked == Parked::throttled) out += 'L';
     if (session.tracker) out += 't';
     if (session.tracker && session.tracker->broken) out += 'R';
     if (session.tracker && session.tracker->broadcast) out += 'B';

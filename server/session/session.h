@@ -20,6 +20,7 @@
 #include "protocol/resp/reply.h"
 #include "server/session/consistency_state.h"
 #include "server/session/reply_marks.h"
+#include "server/session/session_share.h"
 #include "server/session/subscriber.h"
 #include "server/session/tracker.h"
 #include "server/session/transaction.h"
@@ -46,6 +47,7 @@ enum class Parked : std::uint8_t {
     room,      // its next request takes memory, which eviction is about to free
     blocked,   // a blocking command waits for keys, or MIGRATE for its target
     deferred,  // its next request would modify a key that MIGRATE, a snapshot or a sliced command needs
+    throttled,  // its user is over a ceiling of `user-limit`
     output,    // it has much output to read, or has used up the time of this iteration
 };
 
@@ -81,6 +83,7 @@ class Session : public Caller {
     bool traces_next = false;  // see request/trace_hooks.h; next to `holds_reply`, so that one comparison tests both
     // Its requests are known to be EVENTUAL, and skip the ConsistencyGate. Clear it when the user or a level changes.
     bool is_eventual = false;
+    bool has_ceiling = false;  // see core/shares.h
 
     // How.
     ClientClass client_class = ClientClass::normal;
@@ -112,6 +115,7 @@ class Session : public Caller {
     std::int64_t last_used_ms = 0;
     const Command* last_command = nullptr;
     std::uint64_t commands = 0;
+    std::uint64_t cpu_ns = 0;  // of its requests
     std::uint64_t bytes_in = 0;
     std::uint64_t bytes_out = 0;
     std::size_t held_bytes = 0;         // of messages that wait for the end of its command
@@ -135,6 +139,8 @@ class Session : public Caller {
     const SlotFilter* import_slots = nullptr;  // it is the source of an atomic migration of these slots
     InvalidationBacklog invalidations;
     ConsistencyState consistency;
+    SessionShare share;
+    bool is_unreachable = false;  // a send has failed, so its further replies are discarded
     std::shared_ptr<SessionTrace> trace;  // RequestTracer's; not shared, but its type is incomplete here
     std::shared_ptr<const acl::User> revoked_user;  // its user before an ACL change ended the session
     std::string name;

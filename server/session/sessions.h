@@ -12,6 +12,8 @@
 
 namespace keel {
 
+class Shares;
+
 class Sessions {
   public:
     // Null if the session has ended or is closing.
@@ -33,6 +35,8 @@ class Sessions {
     // A parked session continues with the requests that it has sent.
     virtual void wake(Session& session) = 0;
     virtual void wake_all(Parked why) = 0;
+    // What each user takes of the server. Tell it when the user of a session changes.
+    [[nodiscard]] virtual Shares& shares() = 0;
 
   protected:
     ~Sessions() = default;

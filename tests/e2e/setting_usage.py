@@ -30,6 +30,7 @@ SPECIAL = {
     "replicaof": ("Replication", "primary_host"),
     "save": ("Snapshot", "save"),
     "trace-sample-rate": ("Tracing", "sample_rate"),
+    "user-limit": ("Clients", "user_limits"),
 }
 NESTED_AREAS = {"Tracing": "tracing"}
 

@@ -3,7 +3,9 @@
 import json
 import subprocess
 
-from keel import PATIENCE, SANITIZED, npm_package
+import pytest
+
+from keel import PATIENCE, SANITIZED, info_of, keel_only, npm_package
 
 PROGRAM = """
 const { Queue, Worker, QueueEvents, FlowProducer } = require("bullmq");
@@ -52,8 +54,11 @@ main().then(() => process.exit(0), (error) => { console.error(error); process.ex
 """
 
 
-def test_bullmq_adds_and_processes_jobs(server, c):
-    jobs = 2_000 if SANITIZED else 10_000
+@pytest.mark.parametrize("ceiling", [None, pytest.param("requests 200", marks=keel_only)])
+def test_bullmq_adds_and_processes_jobs(server, c, ceiling):
+    jobs = 300 if ceiling else 2_000 if SANITIZED else 10_000
+    if ceiling:
+        assert c("CONFIG", "SET", "user-limit", "default " + ceiling) == "OK"
     folder = npm_package("bullmq", "ioredis")
     done = subprocess.run(["node", "-e", PROGRAM, "bullmq", str(server.port), str(jobs)], cwd=folder, capture_output=True,
                           text=True, timeout=120 * PATIENCE, env=None)
@@ -63,3 +68,4 @@ def test_bullmq_adds_and_processes_jobs(server, c):
     assert facts["failed"] == 2 and facts["answer"] == 42 and facts["children"] == 2 and facts["heard"]
     assert facts["counts"] == {"completed": jobs + 3 + 3 + 1, "failed": 0, "active": 0, "waiting": 0, "delayed": 0}
     assert c("KEYS", "bull:work:*") in ([], [b"bull:work:meta"]), "nothing is left behind"
+    assert not ceiling or "throttled_usec=0," not in info_of(c, "users")["user_default"]

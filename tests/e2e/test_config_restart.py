@@ -35,7 +35,7 @@ GIVEN = {
     "cluster-config-save-behavior": "best-effort", "tier-max-value": "1gb", "timeout": 3600, "tls-ciphers": "HIGH",
     "tls-ciphersuites": "TLS_AES_256_GCM_SHA384", "tls-groups": "X25519", "tls-protocols": "TLSv1.2 TLSv1.3", "tls-dh-params-file": "",
     "trace-sample-rate": 0.5, "ts-chunk-size-bytes": 1024, "ts-compaction-policy": "max:1m:1h", "watchdog-period": 600_000,
-    "consistency-voters": 5, "memory-limit": "4gb", "site-max-clock-skew": 9000,
+    "consistency-voters": 5, "memory-limit": "4gb", "site-max-clock-skew": 9000, "user-limit": "other weight 2 cpu 50",
 }
 # In the order of their dependencies, before all others.
 FIRST = ["maxmemory", "tls-cert-file", "tls-key-file", "tls-client-key-file", "tls-client-cert-file", "tls-ca-cert-file", "tls-ca-cert-dir"]

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// The tables of keys and commands. Each id is a member of the reply of /api/tables.
+// The tables of keys, commands and users. Each id is a member of the reply of /api/tables.
 
 import {badge, detail, name, shareBar} from "./dom.js";
 import * as format from "./format.js";
@@ -69,6 +69,18 @@ const TABLES = [
             {label: "Duration", class: "number", cell: row => format.microseconds(row.duration_us)},
             {label: "Time", class: "short", cell: row => format.timestamp(row.time_s)},
             {label: "Client", cell: client},
+        ],
+    },
+    {
+        id: "users",
+        title: "Users",
+        emptyText: "No user has connected yet.",
+        columns: [
+            {label: "User", cell: row => [name(row.user), detail(row.limits)]},
+            {label: "Clients", class: "number", cell: row => format.integer(row.connections)},
+            {label: "Requests", class: "number", cell: row => format.integer(row.requests)},
+            {label: "CPU time", class: "number", cell: row => format.microseconds(row.cpu_us)},
+            {label: "Throttled", class: "number", cell: row => format.microseconds(row.throttled_us)},
         ],
     },
 ];
