@@ -47,7 +47,7 @@ struct Window {
 
 class Sorting {
   public:
-    explicit Sorting(ResultMeter meter) : texts_(meter) {}
+    explicit Sorting(ResultMeter meter) : texts_(std::move(meter)) {}
 
     // The items that the request asks of the value, in order; they live as long as this. "ERR One or more scores can't
     // be converted into double" if a weight is no number, and OOM if the meter refuses the copies.

@@ -37,7 +37,7 @@ class Text {
 // Once the meter has refused a text, those that need more memory are empty.
 class TextPool {
   public:
-    explicit TextPool(ResultMeter meter) : meter_(meter) {}
+    explicit TextPool(ResultMeter meter) : meter_(std::move(meter)) {}
 
     [[nodiscard]] ResultMeter& meter() { return meter_; }
     [[nodiscard]] const ResultMeter& meter() const { return meter_; }

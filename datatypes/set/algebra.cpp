@@ -124,7 +124,7 @@ class Intersection {
         return filter_first(sources, Keep::present);
     }
 
-    Intersection(Sources& sources, const Limits&, ResultMeter of_result) : meter(of_result), sources_(sources) {
+    Intersection(Sources& sources, const Limits&, ResultMeter of_result) : meter(std::move(of_result)), sources_(sources) {
         std::sort(sources.begin(), sources.end(), fewer_members);
     }
     [[nodiscard]] static bool copies_members() { return false; }
@@ -160,7 +160,7 @@ class Union {
     }
 
     Union(Sources& sources, const Limits& limits, ResultMeter of_result)
-        : meter(of_result), sources_(sources), limits_(limits) {
+        : meter(std::move(of_result)), sources_(sources), limits_(limits) {
         constexpr std::size_t kFewSets = 4;
         std::sort(sources.begin(), sources.end(), more_members);
         if (sources.size() > kFewSets) seen.emplace();
@@ -197,7 +197,7 @@ class Difference {
     }
 
     Difference(Sources& sources, const Limits& limits, ResultMeter of_result)
-        : meter(of_result), first_(sources.front()), others_(std::span{sources}.subspan(1)), limits_(limits) {
+        : meter(std::move(of_result)), first_(sources.front()), others_(std::span{sources}.subspan(1)), limits_(limits) {
         if (std::ranges::any_of(others_, [this](const SetView& set) { return set.is(first_); })) first_ = {};
         std::sort(sources.begin() + 1, sources.end(), more_members);
         if (joining_pays()) joined_.emplace();

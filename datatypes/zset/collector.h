@@ -8,6 +8,7 @@
 #pragma once
 
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "datatypes/command/result_meter.h"
@@ -17,7 +18,9 @@ namespace keel::zset {
 
 class Collector {
   public:
-    explicit Collector(std::size_t expected = 0, ResultMeter meter = {}) : meter_(meter) { members_.reserve(expected); }
+    explicit Collector(std::size_t expected = 0, ResultMeter meter = {}) : meter_(std::move(meter)) {
+        members_.reserve(expected);
+    }
     Collector(const Collector&) = delete;
     Collector& operator=(const Collector&) = delete;
     ~Collector();

@@ -285,7 +285,7 @@ class Combination final : public Precomputation {
           dialect_(dialect),
           limits_(limits_of(cx.settings)),
           result_(0, meter),
-          copies_(0, meter) {}
+          copies_(0, std::move(meter)) {}
 
     // An upper bound of the members that it visits.
     [[nodiscard]] std::uint64_t estimated_ns() const override {
