@@ -36,6 +36,15 @@ void RequestBudget::allow_for_value(std::uint64_t memory_bytes) {
     if (max_bytes_ != kUnlimited) raise_to(max_bytes_ + kBytesPerStoredByte * memory_bytes);
 }
 
+RequestBudget RequestBudget::with_copies(std::uint64_t copies) const {
+    RequestBudget budget = *this;
+    if (max_bytes_ == kUnlimited) return budget;
+    budget.free_bytes_ = std::max(free_bytes_ / copies, PoolRoom::kMinRequestBytes);
+    budget.free_for_copies_bytes_ = free_bytes_ - budget.free_bytes_;
+    budget.max_bytes_ = std::min(max_bytes_, budget.free_bytes_);
+    return budget;
+}
+
 void RequestBudget::raise_to(std::uint64_t bytes) {
     constexpr std::uint64_t kMinCeilingBytes = std::uint64_t{1} << 30;
     if (bytes > kMinCeilingBytes && ceiling_bytes_ == 0) ceiling_bytes_ = std::max(kMinCeilingBytes, used_memory());
@@ -44,8 +53,8 @@ void RequestBudget::raise_to(std::uint64_t bytes) {
 
 Status RequestBudget::check(std::uint64_t reply_bytes, std::uint64_t total_bytes) const {
     if (total_bytes > free_bytes_ && free_bytes_ <= max_reply_bytes())
-        return Error{
-            fmt::format("OOM the request needs more than the {} bytes that are free within memory-limit", free_bytes_)};
+        return Error{fmt::format("OOM the request needs more than the {} bytes that are free within memory-limit",
+                                 free_bytes_ + free_for_copies_bytes_)};
     if (reply_bytes > max_reply_bytes()) {
         return Error{fmt::format("ERR the reply would be larger than {} bytes, the most that a client may get",
                                  max_reply_bytes())};

@@ -44,6 +44,9 @@ class RequestBudget {
     // The request reads a value that takes `memory_bytes`.
     void allow_for_value(std::uint64_t memory_bytes);
 
+    // The budget of a reply that is in memory `copies` times while it is built.
+    [[nodiscard]] RequestBudget with_copies(std::uint64_t copies) const;
+
     [[nodiscard]] std::uint64_t max_reply_bytes() const { return std::min(max_bytes_, max_output_bytes_); }
     // `reply_bytes` are part of `total_bytes`.
     [[nodiscard]] Status check(std::uint64_t reply_bytes, std::uint64_t total_bytes) const;
@@ -58,7 +61,8 @@ class RequestBudget {
     std::uint64_t max_bytes_ = kBaseBytes;
     std::uint64_t max_output_bytes_ = kUnlimited;
     std::uint64_t free_bytes_ = kUnlimited;
-    std::uint64_t ceiling_bytes_ = 0;  // 0 until it is needed; then fixed, so that the reply does not raise it
+    std::uint64_t free_for_copies_bytes_ = 0;  // not part of free_bytes_
+    std::uint64_t ceiling_bytes_ = 0;          // 0 until it is needed; then fixed, so that the reply does not raise it
 };
 
 // A reply that is written apart from the client's output, so that an error can still replace it.

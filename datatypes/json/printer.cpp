@@ -77,7 +77,7 @@ void Printer::colon() {
 }
 
 void Printer::escaped(Bytes text) {
-    for (std::size_t offset = 0; offset < text.size(); offset += kStepBytes) {
+    for (std::size_t offset = 0; offset < text.size() && !overflowed(); offset += kStepBytes) {
         const Bytes part = text.substr(offset, kStepBytes);
         commit(write_escaped(reserve(part.size()), part));
     }

@@ -30,6 +30,8 @@ class Printer {
     // The same, but a step ends whenever kStepBytes of text are pending. The caller must then consume() them.
     Steps value_in_steps(Node node);
     static constexpr std::size_t kStepBytes = 8192;
+    // A text is in memory so many times: its buffer is copied as it grows, and the reply is another copy.
+    static constexpr std::size_t kCopies = 3;
 
     // For a container that is not a Node. Call element() or member() before each of its values.
     void open(Kind kind);

@@ -3,6 +3,7 @@
 // The commands that modify arrays: JSON.ARRAPPEND, JSON.ARRINSERT, JSON.ARRPOP and JSON.ARRTRIM.
 #include <charconv>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/json/commands/replication.h"
 #include "datatypes/json/commands/update.h"
 #include "datatypes/json/printer.h"
@@ -100,6 +101,12 @@ Status json_arrpop(Context& cx) {
     KEEL_TRY(Entry* const entry, existing_entry(cx, key));
     Update update{cx, key, *entry};
     KEEL_TRY(update.select(path, is_array_node, &kNotAnArray));
+
+    std::size_t popped_bytes = 0;
+    for (const Target& target : update.targets) {
+        if (target.node.size() != 0) popped_bytes += memory_of(target.node.at(clamp_index(index, target.node.size())));
+    }
+    KEEL_TRY(ResultMeter{cx}.require(Printer::kCopies * popped_bytes));
 
     Results popped(update.match_count());
     bool changed = false;

@@ -5,6 +5,7 @@
 #include <string>
 #include <unordered_set>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/encodings/hash.h"
 #include "datatypes/json/commands/common.h"
@@ -105,9 +106,10 @@ Steps reply_in_steps(Matches matches, bool legacy, Layout arguments, RequestBudg
             return reply_in_steps(std::move(matches), path.is_legacy(), layout, budget, out);
         });
     }
-    Printer printer{layout, budget.max_reply_bytes()};
+    const RequestBudget of_text = budget.with_copies(Printer::kCopies);
+    Printer printer{layout, of_text.max_reply_bytes()};
     print_selected(printer, matches, path.is_legacy());
-    KEEL_TRY(budget.check_reply(printer.text().size()));
+    KEEL_TRY(of_text.check_reply(printer.text().size()));
     cx.reply().bulk(printer.text());
     return {};
 }
@@ -152,6 +154,7 @@ void reply_expanded(Reply& reply, Node node, ReplyFormat format) {
 Status reply_with_expanded_matches(Context& cx, Node root, const GetArguments& arguments) {
     BoundedReply bounded{cx, budget_for(cx, root)};
     jsonpath::Budget steps{root, path_limits(cx)};
+    ResultMeter meter{cx};
     bounded.reply().array(arguments.paths.size());
     for (const Bytes text : arguments.paths) {
         if (!bounded.fits()) break;
@@ -166,7 +169,9 @@ Status reply_with_expanded_matches(Context& cx, Node root, const GetArguments& a
         }
         bounded.reply().array(matches.size());
         for (const Match& match : matches) {
-            if (bounded.fits()) reply_expanded(bounded.reply(), match.node, arguments.format);
+            if (!bounded.fits()) break;
+            KEEL_TRY(meter.require(Printer::kCopies * memory_of(match.node)));
+            reply_expanded(bounded.reply(), match.node, arguments.format);
         }
     }
     return bounded.send();
@@ -217,7 +222,7 @@ Status json_get(Context& cx) {
     }
     const Node root = root_of(entry->payload());
     if (format != ReplyFormat::string) return reply_with_expanded_matches(cx, root, arguments);
-    const RequestBudget budget = budget_for(cx, root);
+    const RequestBudget budget = budget_for(cx, root).with_copies(Printer::kCopies);
     Printer printer{layout, budget.max_reply_bytes()};
     if (paths.size() == 1) {
         KEEL_TRY(const Path& path, parse_path(cx, paths.front()));
@@ -264,7 +269,7 @@ Status reply_for_mget_document(BoundedReply& bounded, Node root, const Path& pat
 // JSON.MGET key [key ...] path
 Status json_mget(Context& cx) {
     KEEL_TRY(const Path path, parse_path(cx, cx.args.words().back()));
-    BoundedReply bounded{cx, RequestBudget{cx}};
+    BoundedReply bounded{cx, RequestBudget{cx}.with_copies(Printer::kCopies)};
     jsonpath::Budget steps{Node{}, path_limits(cx)};
     DocumentCredit credit;
     bounded.reply().array(cx.args.left() - 1);

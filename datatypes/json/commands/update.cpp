@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/json/commands/update.h"
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/json/commands/effect_commands.h"
 
 namespace keel::json {
@@ -23,25 +24,26 @@ Status Update::select(const Path& path, Targets::Filter filter, const ErrorText*
     if (is_legacy_ && targets.empty() && legacy_error != nullptr) return *legacy_error;
     has_ambiguous_path_ |= targets.has_repeats();
     if (follows_valkey(cx_)) targets.drop_repeats();
-    prepare_replication(path);
-    return {};
+    return prepare_replication(path);
 }
 
 Status Update::select_outermost(const Path& path, Targets::Filter filter) {
     KEEL_TRY(path.select(document.root(), matches_));
     targets.assign(matches_, filter);
     targets.keep_outermost();
-    prepare_replication(path);
-    return {};
+    return prepare_replication(path);
 }
 
-void Update::prepare_replication(const Path& path) {
+Status Update::prepare_replication(const Path& path) {
     is_ambiguous |= cx_.caller->replays_peer;
-    if (!cx_.effects.heard() || (!has_ambiguous_path_ && !needs_static_paths(cx_, path))) return;
+    if (!cx_.effects.heard() || (!has_ambiguous_path_ && !needs_static_paths(cx_, path))) return {};
     std::size_t argument_bytes = key_.size();
     for (const Bytes argument : arguments_after_path(cx_)) argument_bytes += argument.size();
     static_paths_ = static_paths_of(document.root(), targets, argument_bytes);
     is_ambiguous |= static_paths_.empty();
+    if (!is_ambiguous || targets.empty()) return {};
+    const std::size_t result_bytes = memory_of(document.at(targets.common_location()));
+    return ResultMeter{cx_}.require((1 + kPropagatedCopies) * result_bytes);
 }
 
 void Update::commit(Bytes event, std::span<const Bytes> new_arguments) {

@@ -50,7 +50,7 @@ class Update {
     bool removes_targets = false;
 
   private:
-    void prepare_replication(const Path& path);
+    Status prepare_replication(const Path& path);
     void replicate_result();
 
     Context& cx_;

@@ -5,6 +5,8 @@
 
 #include <utility>
 
+#include "datatypes/command/slicer.h"
+
 namespace keel::json::jsonpath {
 
 std::size_t weight_of(Node node) {
@@ -18,6 +20,12 @@ bool Budget::check(std::size_t excess, std::size_t allowed_per_weight, const Err
     if (!is_limited()) return true;
     if (excess <= allowed_per_weight * root_weight()) return true;
     fail(error);
+    return false;
+}
+
+bool Budget::check_memory(std::size_t bytes) {
+    if (!is_limited() || ignores_free_memory_ || bytes <= allocatable_bytes()) return true;
+    fail(kNoMemoryForRead);
     return false;
 }
 

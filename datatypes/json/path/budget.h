@@ -5,7 +5,9 @@
 // The limits on work and matches grow with the document, so that a query that takes linear time runs on a document of
 // any size. The document is measured only when an evaluation exceeds the base limits.
 //
-// Invariant: a cost depends on the path and on JSON values, never on time or on how a document is stored.
+// A client's evaluation also fails if its matches or copies do not fit in `memory-limit`.
+//
+// Invariant: a cost in steps depends on the path and on JSON values, never on time or on how a document is stored.
 #pragma once
 
 #include <algorithm>
@@ -14,6 +16,7 @@
 #include "datatypes/command/request_budget.h"
 #include "datatypes/json/path/path.h"
 #include "datatypes/json/path/regex.h"
+#include "datatypes/keyspace/pool_room.h"
 
 namespace keel::json::jsonpath {
 
@@ -69,6 +72,12 @@ class Budget {
         return bytes <= kBaseBytes || check(bytes - kBaseBytes, kLocationBytesPerWeight, kTooManyMatches);
     }
 
+    // The command is going to allocate `bytes` for what has been found so far.
+    [[nodiscard]] bool allow_memory(std::size_t bytes) {
+        return bytes <= PoolRoom::kMinRequestBytes || check_memory(bytes);
+    }
+    void ignore_free_memory() { ignores_free_memory_ = true; }
+
     void fail(const ErrorText& error) {
         if (error_ == nullptr) error_ = &error;
     }
@@ -82,6 +91,7 @@ class Budget {
     static constexpr std::uint32_t kMaxLookupSteps = 16;
 
     bool check(std::size_t excess, std::size_t allowed_per_weight, const ErrorText& error);
+    bool check_memory(std::size_t bytes);
     bool raise_max_steps();
     std::size_t root_weight();
 
@@ -92,6 +102,7 @@ class Budget {
     std::size_t max_steps_ = kBaseSteps;
     std::size_t root_weight_ = 0;  // 0 until it is needed
     bool has_credited_root_ = false;
+    bool ignores_free_memory_ = false;
     std::map<Bytes, std::size_t> credits_by_key_;
     RegexCache regexes_;
     const ErrorText* error_ = nullptr;

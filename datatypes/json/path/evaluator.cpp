@@ -16,6 +16,10 @@ namespace {
 using Segments = std::span<const Segment>;
 
 constexpr std::size_t kLocationIndexesPerStep = 4;
+// What a command still allocates for a match. A list that grows is copied. A write adds a target, a result, and a
+// command for the replicas.
+constexpr std::size_t kBytesPerReadMatch = sizeof(Match) + 8;
+constexpr std::size_t kBytesPerWrittenMatch = 512;
 
 class Evaluator {
   public:
@@ -118,11 +122,13 @@ class Traversal {
     bool emit(Node node) {
         if (nodes_ != nullptr) {
             nodes_->push_back(node);
-            return budget().allow_matches(nodes_->size());
+            return budget().allow_matches(nodes_->size()) && budget().allow_memory(2 * nodes_->size() * sizeof(Node));
         }
         matches_->add(node, location_);
+        const std::size_t match_bytes = matches_->keeps_locations() ? kBytesPerWrittenMatch : kBytesPerReadMatch;
         return budget().spend(location_.size() / kLocationIndexesPerStep) && budget().allow_matches(matches_->size()) &&
-               budget().allow_locations(matches_->location_bytes());
+               budget().allow_locations(matches_->location_bytes()) &&
+               budget().allow_memory(matches_->size() * match_bytes + matches_->location_bytes());
     }
 
     bool enter(const Child& child, Segments rest) {

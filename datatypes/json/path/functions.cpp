@@ -15,6 +15,8 @@ namespace {
 
 // Copies cost more than reads, so that the budget also bounds memory.
 constexpr std::size_t kStepsPerCopiedWeight = 8;
+// A computed value is built, printed, parsed and printed again, in buffers that grow.
+constexpr std::size_t kCopiesOfComputedValue = 6;
 
 Operand integer_result(Runtime& runtime, std::optional<std::int64_t> value) {
     return value ? Operand::of(runtime.keep(Value::integer(*value))) : Operand{};
@@ -25,7 +27,8 @@ Operand number_result(Runtime& runtime, double value) {
 }
 
 bool spend_on_copy(Budget& budget, Bytes text) {
-    return budget.spend(kStepsPerCopiedWeight * (1 + text.size() / kBytesPerStep));
+    return budget.spend(kStepsPerCopiedWeight * (1 + text.size() / kBytesPerStep)) &&
+           budget.allow_memory(kCopiesOfComputedValue * text.size());
 }
 
 // ---- Numbers
@@ -238,8 +241,11 @@ const Function* find_function(Bytes name) {
 Node make_array(Runtime& runtime, const Nodes& elements) {
     Builder array;
     array.open(Kind::array);
+    std::size_t bytes = 0;
     for (const Node element : elements) {
         if (!runtime.budget.spend(1) || !runtime.budget.spend(kStepsPerCopiedWeight * weight_of(element))) break;
+        bytes += memory_of(element);
+        if (!runtime.budget.allow_memory(kCopiesOfComputedValue * bytes)) break;
         array.add(element);
     }
     array.close();

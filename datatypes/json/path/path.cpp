@@ -99,6 +99,7 @@ Status Path::select_prefix(Node root, std::size_t omitted_segments, Matches& mat
     if (is_projection_) return kProjectionNotAllowed;
     if (program_) {
         jsonpath::Budget own{root, program_->limits};
+        if (ignores_free_memory_) own.ignore_free_memory();
         return jsonpath::select(*program_, omitted_segments, root, matches, shared != nullptr ? *shared : own);
     }
     KEEL_CHECK(omitted_segments <= step_count_);

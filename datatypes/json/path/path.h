@@ -59,6 +59,7 @@ class Matches {
         return {indexes_.data() + match.location_offset, match.depth};
     }
 
+    [[nodiscard]] bool keeps_locations() const { return locations_ == Locations::kept; }
     [[nodiscard]] std::size_t location_bytes() const { return indexes_.size() * sizeof(std::uint32_t); }
 
     void add(Node node, Location location) {
@@ -88,6 +89,9 @@ class Path {
     [[nodiscard]] bool is_projection() const { return is_projection_; }
     // The name, if the last segment is one name and not a descendant segment.
     [[nodiscard]] std::optional<Bytes> last_name() const;
+
+    // For the path of an index, whose result must not depend on the memory that happens to be free.
+    void ignore_free_memory() { ignores_free_memory_ = true; }
 
     // Appends to `matches`. Fails if a limit is exceeded, and for a projection.
     // The evaluations of one command can share a budget. By default each has its own.
@@ -123,6 +127,7 @@ class Path {
     Limits limits_;
     bool is_legacy_ = false;
     bool is_projection_ = false;
+    bool ignores_free_memory_ = false;
 };
 
 }  // namespace keel::json

@@ -10,7 +10,9 @@ namespace keel::search {
 FieldPath::FieldPath(Bytes text, bool is_json) : text_(std::make_shared<const std::string>(text)) {
     if (!is_json) return;
     Result<json::Path> path = json::Path::parse(*text_, json::Limits::client);
-    if (path && !path->is_projection()) json_ = std::move(*path);
+    if (!path || path->is_projection()) return;
+    path->ignore_free_memory();
+    json_ = std::move(*path);
 }
 
 bool Document::check_live(UnixMs expiry) const {
