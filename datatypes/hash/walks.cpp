@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "datatypes/command/request_budget.h"
+#include "datatypes/command/result_meter.h"
 #include "datatypes/command/scan_args.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/encodings/table_cursor.h"
@@ -199,7 +200,10 @@ class Urn {
     template <typename F>
     void take(std::size_t count, F&& visit) {
         constexpr std::size_t kFewOf = 3;  // fewer than a third: drawing again what came before costs less than a row
-        if (!laid_out_ && count * kFewOf < size()) return take_few(count, visit);
+        constexpr std::size_t kBytesPerTaken = 48;
+        if (!laid_out_ && count * kFewOf < size() && count * kBytesPerTaken <= PoolRoom::free_bytes() / 2)
+            return take_few(count, visit);
+        if (!laid_out_ && size() * sizeof(Pair) > PoolRoom::free_bytes() / 2) return take_in_order(count, visit);
         if (!laid_out_) lay_out();
         for (std::size_t i = 0; i < count; ++i) {
             if (count < row_.size()) std::swap(row_[i], row_[i + random_.below(row_.size() - i)]);
@@ -212,6 +216,16 @@ class Urn {
         laid_out_ = true;
         row_.reserve(hash_.size());
         hash_.table().fields().each([this](const Field* field) { row_.push_back(pair_of(field)); });
+    }
+    // Knuth's algorithm S, which needs no memory.
+    template <typename F>
+    void take_in_order(std::size_t count, F&& visit) {
+        std::size_t left = size();
+        hash_.table().fields().each([&](const Field* field) {
+            if (random_.below(left--) >= count) return;
+            --count;
+            visit(pair_of(field));
+        });
     }
     template <typename F>
     void take_few(std::size_t count, F&& visit) {
@@ -235,10 +249,14 @@ Result<const Entry*> open_to_draw(Context& cx) {
     const Key key = cx.next_key();
     const Entry* entry = cx.read(key);
     KEEL_TRY(expect_type(entry, Type::hash));
-    if (!may_remove_due(cx, key, entry)) return entry;
     bool gone = false;
-    cx.db().remove_due_members(cx.db().modify(key, entry), cx.now(), kMost, gone);
-    return gone ? nullptr : entry;
+    if (may_remove_due(cx, key, entry)) cx.db().remove_due_members(cx.db().modify(key, entry), cx.now(), kMost, gone);
+    if (gone || entry == nullptr) return nullptr;
+    const HashView hash{entry->value()};
+    if (hash.form() == Form::table && has_due(cx, hash)) {
+        KEEL_TRY(ResultMeter{cx}.require(hash.size() * sizeof(Pair)));
+    }
+    return entry;
 }
 
 // HRANDFIELD key: a field, or null

@@ -8,6 +8,7 @@
 #include <bit>
 
 #include "conf/settings/encodings.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "protocol/base/number.h"
 
 namespace keel::set {
@@ -81,7 +82,8 @@ void SetView::draw_few(Random& random, std::size_t wanted, absl::FunctionRef<voi
 void SetView::draw_different(Random& random, std::size_t wanted, absl::FunctionRef<void(const Member&)> use) const {
     constexpr std::size_t kFewOf = 3;  // fewer than a third: drawing costs less than walking over all
     if (wanted == 0) return;
-    if (form_ == Form::table && wanted < count() / kFewOf) return draw_few(random, wanted, use);
+    const bool fits = 4 * wanted * sizeof(void*) <= PoolRoom::free_bytes();  // the table of draw_few()
+    if (form_ == Form::table && wanted < count() / kFewOf && fits) return draw_few(random, wanted, use);
     std::size_t left = count();  // at each member a throw: so many are still wanted of so many that are left
     each([&](const Member& member) -> bool {
         if (random.below(left--) < wanted) {
