@@ -9,6 +9,8 @@
 #include <limits>
 
 #include "datatypes/stream/families.h"
+#include "datatypes/command/result_meter.h"
+#include "datatypes/stream/delivery_room.h"
 #include "datatypes/stream/lookup.h"
 #include "datatypes/stream/replicate.h"
 #include "protocol/base/number.h"
@@ -141,6 +143,9 @@ Status xclaim(Context& cx) {
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return no_key_or_group(key.text, name);
     KEEL_TRY(const Claim claim, read_claim(cx));
+    // Its arguments, and then the command stream, hold each XCLAIM that is propagated.
+    const std::size_t claim_bytes = 2 * (kClaimBytes + key.text.size() + name.size() + consumer_name.size());
+    KEEL_TRY(ResultMeter{cx}.require(cx.effects.heard() ? claim.ids.size() * claim_bytes : 0));
 
     const Named named{key.text, name, *group};
     bool moved = claim.last_id > group->last_id;
@@ -198,6 +203,15 @@ struct Claimed {
     StreamId next{};  // where another pass would begin; 0-0: all were seen
 };
 
+std::size_t estimated_reply_bytes(const Stream::Walk& walk) {
+    constexpr std::size_t kFieldBytes = 24;  // for the framing, or the digits of integers
+    std::size_t bytes = 0;
+    walk.block().each_field(walk.entry(), [&](const auto& name, const auto& value) {
+        bytes += name.text.size() + value.text.size() + kFieldBytes;
+    });
+    return bytes;
+}
+
 Claimed claim_idle(Context& cx, const Stream& stream, const Named& named, Consumer& consumer, const AutoClaim& claim) {
     constexpr std::int64_t kLooksPerEntry = 10;
     Claimed out;
@@ -206,13 +220,16 @@ Claimed claim_idle(Context& cx, const Stream& stream, const Named& named, Consum
     std::int64_t looks = claim.count * kLooksPerEntry;
     auto at = group.pending().lower_bound(claim.from);
     Stream::Walk walk{stream, kMinId, kMaxId};
+    DeliveryRoom room;
+    std::size_t reply_bytes = 0;
+    const auto count_entry = [&] { left = !cx.args.logged() && room.is_used_up(0, reply_bytes) ? 0 : left - 1; };
     while (looks-- > 0 && left > 0 && at != group.pending().end()) {
         const StreamId id = at->first;
         if (!walk.find(id)) {
             drop_gone(cx, named, id);
             out.gone.push_back(id);
             at = group.pending().lower_bound(id);
-            --left;
+            count_entry();
             continue;
         }
         ++at;
@@ -225,7 +242,8 @@ Claimed claim_idle(Context& cx, const Stream& stream, const Named& named, Consum
         replicate_claim(cx, named, id, nack);
         cx.effects.count(1);
         out.ids.push_back(id);
-        --left;
+        if (!claim.just_id) reply_bytes += estimated_reply_bytes(walk);
+        count_entry();
     }
     if (at != group.pending().end()) out.next = at->first;
     return out;

@@ -76,6 +76,9 @@ Status xadd(Context& cx) {
     }
     KEEL_TRY(const StreamId id, choose_id(options, stream != nullptr ? stream->last_id : kMinId, cx.now()));
     if (bytes_of(words) > Stream::kMaxEntryBytes) return kTooLarge;
+    if (options.references_given && stream != nullptr) {
+        KEEL_TRY(check_trim(cx, *stream, options.trim, options.references));
+    }
 
     if (stream == nullptr) stream = &create_stream(cx, key);
     const Encodings& limits = cx.settings.encodings;
@@ -158,7 +161,10 @@ Status xtrim(Context& cx) {
     KEEL_TRY(read_add_options(cx, For::xtrim, options));
     KEEL_TRY(Stream * stream, write_stream(cx, key));
     Trimmed trimmed;
-    if (stream != nullptr) trimmed = trim_with(*stream, options.trim, options.references);
+    if (stream != nullptr) {
+        KEEL_TRY(check_trim(cx, *stream, options.trim, options.references));
+        trimmed = trim_with(*stream, options.trim, options.references);
+    }
     if (trimmed.entries != 0) {
         cx.changed(key.text, events::kXTrim);
         cx.effects.count(trimmed.entries - 1);

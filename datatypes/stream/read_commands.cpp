@@ -15,8 +15,8 @@
 // What a group gives out is replicated as XCLAIMs and the group's new position; an XREADGROUP itself never is.
 #include <fmt/core.h>
 
-#include "datatypes/keyspace/pool_room.h"
 #include "datatypes/stream/families.h"
+#include "datatypes/stream/delivery_room.h"
 #include "datatypes/stream/lookup.h"
 #include "datatypes/stream/replicate.h"
 #include "protocol/base/number.h"
@@ -42,32 +42,6 @@ constexpr ErrorText kPlusInGroup{
 constexpr ErrorText kNewInXread{
     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."};
 
-// Tells when a reply, with its pending entries and their propagation, has taken half of the free memory.
-class DeliveryRoom {
-  public:
-    // After each entry.
-    [[nodiscard]] bool is_used_up(Reply& reply) {
-        bookkeeping_bytes_ += kPendingEntryBytes;
-        const std::size_t estimate = reply.output().bytes() + bookkeeping_bytes_;
-        if (estimate < next_check_) return is_used_up_;
-        next_check_ = estimate + kBytesBetweenChecks;
-        const std::uint64_t now = malloced_bytes();
-        malloced_at_start_ = std::min(malloced_at_start_, now);
-        const std::uint64_t taken = now - malloced_at_start_;
-        is_used_up_ = taken > PoolRoom::kMinRequestBytes / 2 && taken > allocatable_bytes();
-        return is_used_up_;
-    }
-
-  private:
-    static constexpr std::size_t kPendingEntryBytes = 512;
-    static constexpr std::size_t kBytesBetweenChecks = std::size_t{64} * 1024;
-
-    std::size_t bookkeeping_bytes_ = 0;
-    std::size_t next_check_ = kBytesBetweenChecks;
-    std::uint64_t malloced_at_start_ = UINT64_MAX;
-    bool is_used_up_ = false;
-};
-
 struct Request {
     bool of_group = false;
     Bytes group{};
@@ -83,7 +57,7 @@ struct Request {
 
     // Whether a group's reply for one stream ends after so many entries, which are at least one.
     [[nodiscard]] bool is_complete(Context& cx, std::size_t shown) const {
-        return shown == count || (!cx.args.logged() && room.is_used_up(cx.reply()));
+        return shown == count || (!cx.args.logged() && room.is_used_up(cx.reply().output().bytes()));
     }
 };
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/stream/lookup.h"
 
 namespace keel::stream {
@@ -11,6 +12,23 @@ namespace {
 
 constexpr ErrorText kBadCount{"ERR Number of IDs must be a positive integer"};
 constexpr ErrorText kOtherCount{"ERR The `numids` parameter must match the number of arguments"};
+constexpr ErrorText kTrimTooLarge{
+    "OOM The trim needs more memory than is free within 'memory-limit'. Remove fewer entries at a time"};
+
+std::uint64_t pending_count(const Stream& stream) {
+    std::uint64_t count = 0;
+    for (const auto& [name, group] : stream.groups()) count += group->pending().size();
+    return count;
+}
+
+// How many entries the threshold of a trim covers. Counting ends at `most`.
+std::uint64_t covered_entries(const Stream& stream, const Trim& trim, std::uint64_t most) {
+    if (trim.most != 0) most = std::min(most, static_cast<std::uint64_t>(trim.most));
+    if (trim.by == Trim::By::length) return std::min(most, stream.length() - std::min(stream.length(), trim.length));
+    std::uint64_t count = 0;
+    for (Stream::Walk walk{stream, kMinId, trim.id}; count < most && walk.next();) ++count;
+    return count;
+}
 
 }  // namespace
 
@@ -68,6 +86,21 @@ Fate delete_entry(Stream& stream, StreamId id, References references) {
     return stream.erase(id) ? Fate::deleted : Fate::none;
 }
 
+Status check_trim(const Context& cx, const Stream& stream, const Trim& trim, References references) {
+    constexpr std::uint64_t kCollectedIdBytes = 2 * sizeof(StreamId);
+    constexpr std::uint64_t kPropagatedIdBytes = 160;  // as an argument, and in the buffers of the AOF and the replicas
+    if (references == References::keep || trim.by == Trim::By::none) return {};
+    const std::uint64_t pending = pending_count(stream);
+    if (pending == 0) return {};
+    const bool erases = references == References::erase;
+    const std::uint64_t commands = !cx.effects.heard() ? 0 : erases ? stream.groups().size() : 1;
+    const std::uint64_t id_bytes = kCollectedIdBytes + commands * kPropagatedIdBytes;
+    const std::uint64_t most = erases ? std::min(pending, stream.length()) : stream.length();
+    if (most * id_bytes <= PoolRoom::free_bytes()) return {};
+    const Status fits = ResultMeter{cx}.require(covered_entries(stream, trim, most) * id_bytes);
+    return fits || !fits.error().is(kNoMemoryForRead) ? fits : Status{kTrimTooLarge};
+}
+
 Trimmed trim_with(Stream& stream, const Trim& trim, References references) {
     if (references == References::keep) return {.entries = stream.trim(trim)};
     Trimmed out;
@@ -81,12 +114,13 @@ Trimmed trim_with(Stream& stream, const Trim& trim, References references) {
     }
     StreamId read_by_all = kMaxId;
     for (const auto& [name, group] : stream.groups()) read_by_all = std::min(read_by_all, group->last_id);
+    const bool may_leave_gaps = pending_count(stream) != 0;
     out.entries = stream.trim_if(trim, read_by_all, [&](StreamId id) {
         if (is_pending(stream, id)) return false;
-        out.chosen.push_back(id);
+        if (may_leave_gaps) out.chosen.push_back(id);
         return true;
     });
-    if (out.entries != 0 && (stream.length() == 0 || stream.first_id() > out.chosen.back())) out.chosen.clear();
+    if (!out.chosen.empty() && (stream.length() == 0 || stream.first_id() > out.chosen.back())) out.chosen.clear();
     return out;
 }
 

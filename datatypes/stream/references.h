@@ -46,6 +46,8 @@ struct Trimmed {
     std::uint64_t entries = 0;       // that went
     std::vector<StreamId> chosen{};  // acked: which, if an older entry stays; erase: those that a group had pending
 };
+// Refuses a trim if the IDs that it has to collect and propagate do not fit in `memory-limit`.
+Status check_trim(const Context& cx, const Stream& stream, const Trim& trim, References references);
 Trimmed trim_with(Stream& stream, const Trim& trim, References references);
 
 }  // namespace keel::stream
