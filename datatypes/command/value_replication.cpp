@@ -5,6 +5,7 @@
 
 #include "conf/settings/clients.h"
 #include "datatypes/command/propagated_scripts.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "protocol/base/number.h"
 
 namespace keel {
@@ -15,11 +16,12 @@ std::string absolute_ttl_text(const Entry& entry) {
     return integer_text(entry.deadline() == kNoDeadline ? 0 : entry.deadline());
 }
 
-// A command above the output buffer limit would disconnect all replicas.
+// A command above the output buffer limit would disconnect all replicas. Its copies must also fit in `memory-limit`.
 bool fits_replica_buffers(const Context& cx, const ValueRef& value) {
     constexpr std::uint64_t kDefaultLimitBytes = std::uint64_t{256} << 20;
     const std::uint64_t limit_bytes = cx.settings.clients.replica_output.hard_bytes;
     const std::uint64_t bytes = type_ops(value.type).memory(value);
+    if (bytes > PoolRoom::free_bytes() / 4) return false;
     return bytes <= (limit_bytes != 0 ? std::min(limit_bytes, kDefaultLimitBytes) : kDefaultLimitBytes) / 4;
 }
 

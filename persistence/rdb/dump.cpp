@@ -6,6 +6,7 @@
 #include "datatypes/keyspace/lazy_free.h"
 #include "datatypes/keyspace/load_room.h"
 #include "persistence/crc64.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "persistence/rdb/format.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_writer.h"
@@ -19,6 +20,21 @@ namespace {
 
 constexpr std::size_t kFooterBytes = 10;
 constexpr ErrorText kBehindValue{"bytes follow behind the value"};
+constexpr ErrorText kNoMemoryForPayload{"OOM the serialized value needs more memory than is free within 'memory-limit'"};
+
+// Appends to `out`, or discards the bytes if that is null.
+class PayloadSink final : public ByteSink {
+  public:
+    explicit PayloadSink(std::string* out) : out_(out) {}
+
+    Status write(Bytes bytes) override {
+        if (out_ != nullptr) out_->append(bytes);
+        return {};
+    }
+
+  private:
+    std::string* out_;
+};
 
 }  // namespace
 
@@ -42,6 +58,29 @@ Result<std::string> dump_value(const ValueRef& value, const SettingsView& settin
     Writer out{{.squeeze = settings.snapshot.compression, .checksum = true}};
     write_payload(out, tag, dialect.version, [&](Saver& to) { ops.save(value, tag, to).finish(); });
     return std::string{out.bytes()};
+}
+
+Result<std::string> dump_within_memory(const ValueRef& value, const SettingsView& settings, std::size_t copies) {
+    constexpr std::size_t kMaxBytesPerStoredByte = 16;  // with the copies that a growing buffer leaves behind
+    const TypeOps& ops = type_ops(value.type);
+    const std::uint64_t max_bytes = PoolRoom::free_bytes() / copies;
+    if (value.payload == nullptr || kMaxBytesPerStoredByte * ops.memory(value) <= max_bytes)
+        return dump_value(value, settings);
+    const RdbDialect dialect = dialect_for(settings.snapshot.compatible_with, value);
+    KEEL_TRY(const RdbTag tag, ops.tag(value, dialect));
+    const auto write_to = [&](std::string* payload) {
+        PayloadSink sink{payload};
+        Writer out{{.squeeze = settings.snapshot.compression, .checksum = true, .max_squeezed_bytes = max_bytes}, sink};
+        write_payload(out, tag, dialect.version, [&](Saver& to) { ops.save(value, tag, to).finish(); });
+        out.flush();
+        return out.written();
+    };
+    const std::uint64_t bytes = write_to(nullptr);
+    if (bytes > max_bytes) return kNoMemoryForPayload;
+    std::string payload;
+    payload.reserve(bytes);
+    write_to(&payload);
+    return payload;
 }
 
 Status check_footer(Bytes payload, const SettingsView& settings, bool check_sum) {

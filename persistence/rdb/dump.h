@@ -15,6 +15,10 @@ namespace keel::rdb {
 // The payload, in the dialect that the settings ask for. An error if that cannot hold the value. O(value).
 [[nodiscard]] Result<std::string> dump_value(const ValueRef& value, const SettingsView& settings);
 
+// The same, but it fails with an OOM error unless the payload fits `copies` times into the free memory.
+[[nodiscard]] Result<std::string> dump_within_memory(const ValueRef& value, const SettingsView& settings,
+                                                     std::size_t copies);
+
 // Whether the footer is one of ours or of those we read: an error that clients know if not. O(payload).
 [[nodiscard]] Status check_footer(Bytes payload, const SettingsView& settings, bool check_sum);
 

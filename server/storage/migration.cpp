@@ -52,7 +52,11 @@ void Migration::pump(MigrationSource& source, std::size_t unsent, std::string& o
 void Migration::send_key(MigrationSource& source, std::size_t key, std::string& out) {
     const Bytes name = request_.keys[key];
     auto dumped = source.dump(key);
-    if (!dumped) note_error(fmt::format("ERR key {}: {}", quoted(name), dumped.error().text()));
+    if (!dumped) {
+        const Bytes cause = dumped.error().text();
+        note_error(cause.starts_with("OOM ") ? fmt::format("OOM key {}: {}", quoted(name), cause.substr(4))
+                                             : fmt::format("ERR key {}: {}", quoted(name), cause));
+    }
     if (!dumped || !*dumped) return;
     const std::string ttl = integer_text((*dumped)->ttl_ms);
     const std::string longest = integer_text(kMaxConsistencyTimeoutMs);  // MIGRATE's own timeout applies

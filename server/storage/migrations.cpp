@@ -200,7 +200,8 @@ Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t
     const Entry* found = entry(key);
     if (found == nullptr) return std::optional<Dumped>{};
     KEEL_TRY(const cold::LoadedValue value, cold::value_of(deps_.keyspace, *found));
-    KEEL_TRY(std::string payload, rdb::dump_value(value.get(), deps_.settings));
+    constexpr std::size_t kCopies = 2;  // the payload, and the request that contains it
+    KEEL_TRY(std::string payload, rdb::dump_within_memory(value.get(), deps_.settings, kCopies));
     const UnixMs deadline = found->deadline();
     // Life is sent as what is left of it, as clocks differ; but not where the target's clock, somewhat ahead, would
     // lead over the largest number (redis-server 7.0 does not see that, and takes the key for one that is due).
