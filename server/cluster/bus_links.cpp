@@ -11,6 +11,7 @@
 #include "conf/settings/clients.h"
 #include "conf/settings/cluster.h"
 #include "conf/settings/network.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "protocol/base/check.h"
 #include "protocol/base/host.h"
 #include "protocol/base/log.h"
@@ -113,9 +114,12 @@ void BusLinks::lose(LinkId id) {
     owner_.on_lost(id);
 }
 
-std::size_t BusLinks::data_limit() const {
+// A backlog is no client's memory, so the memory guard could not reclaim it.
+bool BusLinks::has_room(const Link& link, std::size_t packet_bytes) const {
     const std::uint64_t limit = deps_.settings.cluster.link_send_limit_bytes;
-    return limit == 0 ? kDefaultPubSubBytes : limit;
+    const std::size_t backlog = link.data_bytes + link.socket->unsent();
+    if (backlog + packet_bytes > (limit == 0 ? kDefaultPubSubBytes : limit)) return false;
+    return backlog <= PoolRoom::kMinRequestBytes || backlog <= allocatable_bytes();
 }
 
 void BusLinks::send(LinkId id, const cluster::Packet& packet) {
@@ -124,12 +128,16 @@ void BusLinks::send(LinkId id, const cluster::Packet& packet) {
     Link& link = *found->second;
     if (!is_published(*packet)) {
         KEEL_DCHECK(cluster::packet_length(*packet).value_or(0) == packet->size());  // invariant 1
-        return link.socket->send(*packet);
+        if (link.fed_bytes == 0) return link.socket->send(*packet);
+        link.held_control += *packet;
+        return;
     }
-    if (link.data_bytes + link.socket->unsent() + packet->size() > data_limit()) {
+    if (!has_room(link, packet->size())) {
         if (dropped_++ == 0)
             log_warning(
-                "Dropping Pub/Sub messages for cluster node {}: its send buffer is full (`cluster-link-sendbuf-limit`)",
+                "Dropping Pub/Sub messages for cluster node {}: its send buffer is full "
+                "(`cluster-link-sendbuf-limit`), "
+                "or has taken half of the free memory (`memory-limit`)",
                 link.target);
         return;
     }
@@ -138,13 +146,20 @@ void BusLinks::send(LinkId id, const cluster::Packet& packet) {
     feed(link);
 }
 
+// The links share a packet, and each copies only a window of it.
 void BusLinks::feed(Link& link) {
     while (!link.data.empty() && link.socket->unsent() < kWindowBytes) {
-        link.data_bytes -= link.data.front()->size();
-        link.socket->send(*link.data.front());
-        link.data.pop_front();
+        std::string part = link.data.front()->substr(link.fed_bytes, kWindowBytes);
+        link.data_bytes -= part.size();
+        link.fed_bytes += part.size();
+        if (link.fed_bytes == link.data.front()->size()) {
+            link.data.pop_front();
+            link.fed_bytes = 0;
+            part += std::exchange(link.held_control, {});
+        }
+        link.socket->send(std::move(part));
     }
-    KEEL_CHECK(link.data.empty() == (link.data_bytes == 0));  // invariant 1: the queue has whole packets
+    KEEL_CHECK(link.data.empty() == (link.data_bytes == 0));  // invariant 1
 }
 
 void BusLinks::work() {

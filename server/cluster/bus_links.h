@@ -90,7 +90,9 @@ class BusLinks final : private ConnectionSink {
         std::unique_ptr<OutgoingLink> socket;
         std::string target;  // "host:port", if this node opened it
         std::deque<cluster::Packet> data;
-        std::size_t data_bytes = 0;
+        std::size_t data_bytes = 0;      // that the socket does not have yet
+        std::size_t fed_bytes = 0;       // of the first packet
+        std::string held_control;        // follows that packet
         std::size_t answered_bytes = 0;  // received, and looked at by answer_pings()
         std::int64_t created_us = 0;
         bool was_open = false;
@@ -104,7 +106,7 @@ class BusLinks final : private ConnectionSink {
     void handle_events(LinkId id, Link& link);
     [[nodiscard]] bool read(LinkId id, Link& link);
     void feed(Link& link);
-    [[nodiscard]] std::size_t data_limit() const;
+    [[nodiscard]] bool has_room(const Link& link, std::size_t packet_bytes) const;
 
     const ClusterDependencies& deps_;
     Owner& owner_;
