@@ -245,9 +245,7 @@ void MemoryAccounts::give_back() {
         server_.keyspace.search->cursors.close_largest_idle(much);
 }
 
-void MemoryAccounts::purge() {
-    if (allocator_figures().dirty > guard.margin_bytes() / 16) static_cast<void>(purge_allocator());
-}
+void MemoryAccounts::purge() { purge_allocator_above(guard.margin_bytes() / 16); }
 
 bool MemoryAccounts::close_clients(std::uint64_t bytes) { return server_.clients.close_largest(bytes); }
 

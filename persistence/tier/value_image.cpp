@@ -146,6 +146,13 @@ std::size_t bytes_to_load(Bytes image) {
     return kCopies * (load<std::uint64_t>(&image[tape_start(image) - kImageFieldBytes]) + image.size());
 }
 
+// Only module types, such as JSON, are parsed from another form.
+std::size_t usual_bytes_to_load(Bytes image) {
+    if (tag_of_image(image) == RdbTag::module) return bytes_to_load(image) / 2;
+    const auto sampled = load<std::uint64_t>(&image[tape_start(image) - kImageFieldBytes]);
+    return std::max<std::size_t>(sampled, image.size()) / 4 * 5;
+}
+
 ValueRef string_from_image(BlockPtr image) {
     image->size -= kImageHeaderBytes;
     std::memmove(image->data(), image->data() + kImageHeaderBytes, image->size);

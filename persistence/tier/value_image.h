@@ -45,6 +45,8 @@ void save_image(Bytes image, Saver& out);
 Result<cold::LoadedValue> load_image(Bytes image, const Encodings& settings);
 // For a large value: an upper bound of the memory that load_image() takes.
 [[nodiscard]] std::size_t bytes_to_load(Bytes image);
+// The same as an estimate.
+[[nodiscard]] std::size_t usual_bytes_to_load(Bytes image);
 // For a large string: turns a block with its image into the value, in place.
 [[nodiscard]] ValueRef string_from_image(BlockPtr image);
 

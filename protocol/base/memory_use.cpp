@@ -213,6 +213,10 @@ bool purge_allocator() {
 #endif
 }
 
+void purge_allocator_above(std::uint64_t bytes) {
+    if (allocator_figures().dirty > bytes) static_cast<void>(purge_allocator());
+}
+
 #if defined(KEEL_JEMALLOC)
 
 namespace {

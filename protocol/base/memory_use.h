@@ -54,6 +54,8 @@ struct AllocatorFigures {
 bool purge_in_background(bool on);
 // Gives unused pages back to the kernel. False where the allocator has no way.
 bool purge_allocator();
+// The same, if they take more than `bytes`.
+void purge_allocator_above(std::uint64_t bytes);
 // Compaction of what malloc gave. A copy of the allocation of `bytes` in a slab that is fuller than its own; null where
 // it lies well, or where the allocator does not tell. Give the old one back with free_moved(), so that its place is not
 // the next that malloc hands out.

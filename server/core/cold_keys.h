@@ -15,6 +15,9 @@ namespace keel {
 inline constexpr ErrorText kTooManyColdValues{
     "OOM the cold values of this request do not fit in 'maxmemory'. Use fewer keys per request"};
 
+inline constexpr ErrorText kNoMemoryForColdValues{
+    "OOM the cold values of this request need more memory than is free within 'memory-limit'"};
+
 [[nodiscard]] inline std::uint64_t max_request_load_bytes(const SettingsView& settings) {
     const std::uint64_t limit = settings.memory.max_bytes;
     return limit == 0 ? UINT64_MAX : std::max(limit, std::uint64_t{16} << 20);

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "protocol/base/memory_use.h"
+
 namespace keel {
 
 namespace {
@@ -67,12 +69,15 @@ Result<Ran> KeyGate::admit(Session& session, Footprint& footprint) {
     const cold::Store& store = *keyspace_.cold_store;
     const bool must_queue = is_over_budget() || holds_.size() >= kMaxLoadingClients;
     const std::uint64_t bytes_before = store.prefetched_bytes();
-    const auto fits = [&] { return store.prefetched_bytes() - bytes_before <= max_request_load_bytes(settings_); };
+    // The records are followed by the values that are built from them, and those usually by a reply.
+    const std::uint64_t max_bytes =
+        std::min(max_request_load_bytes(settings_), std::max(allocatable_bytes() / 3, 2 * cold::kMaxSmallValueBytes));
+    const auto fits = [&] { return store.prefetched_bytes() - bytes_before <= max_bytes; };
     Hold wanted{.loads = {}, .commands = session.commands};
     each_cold(footprint, [&](const Entry& entry) {
         if (fits()) add_load(wanted, entry);
     });
-    if (!fits()) return kTooManyColdValues;
+    if (!fits()) return max_bytes == max_request_load_bytes(settings_) ? kTooManyColdValues : kNoMemoryForColdValues;
     for (const auto& load : wanted.loads) {
         if (load->status) continue;
         holds_.erase(session.id);  // so that the next request reads again
@@ -103,6 +108,11 @@ bool KeyGate::is_loading_for(const Session& session) const {
     return held != holds_.end() && held->second.resumed_us == 0 && held->second.rounds != 0;
 }
 
+// What is not prefetched is read when its command runs.
+bool KeyGate::may_prefetch_for_stream() const {
+    return keyspace_.cold_store->prefetched_bytes() < std::min(max_request_load_bytes(settings_), allocatable_bytes());
+}
+
 void KeyGate::look_ahead(Hold& hold, int db, const Call& call) {
     if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) return;
     if (!hold.loads.empty() && has_timed_out(*hold.loads.back())) return;
@@ -110,9 +120,7 @@ void KeyGate::look_ahead(Hold& hold, int db, const Call& call) {
         // A transaction of the stream is one request, which may exceed the budget.
         const bool is_one_request = &hold == &stream_ && is_stream_in_transaction_;
         if (!is_one_request && cold::View{entry.payload()}.is_large()) return;  // the budget does not cover it
-        if (is_one_request ? keyspace_.cold_store->prefetched_bytes() < max_request_load_bytes(settings_)
-                           : !is_over_budget())
-            add_load(hold, entry);
+        if (is_one_request ? may_prefetch_for_stream() : !is_over_budget()) add_load(hold, entry);
     });
 }
 
@@ -130,7 +138,7 @@ bool KeyGate::must_stream_wait(Footprint& footprint) {
         stream_ = std::move(wanted);
         return true;
     }
-    if (keyspace_.cold_store->prefetched_bytes() < max_request_load_bytes(settings_))
+    if (may_prefetch_for_stream())
         accepted_loads_.insert(accepted_loads_.end(), wanted.loads.begin(), wanted.loads.end());
     return false;
 }

@@ -79,6 +79,7 @@ class KeyGate {
     void look_ahead(Hold& hold, int db, const Call& call);
     void add_load(Hold& hold, const Entry& entry) const;
     [[nodiscard]] bool is_over_budget() const;
+    [[nodiscard]] bool may_prefetch_for_stream() const;
     [[nodiscard]] bool keeps(std::uint64_t session_id, Hold& hold, std::int64_t now_us);
 
     Keyspace& keyspace_;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "protocol/base/memory_use.h"
+
 namespace keel::tier {
 
 LargeCooler::Job::Job(LargeCooler& parent, Database& db, const Entry& entry, unsigned value_traits)
@@ -30,14 +32,35 @@ bool LargeCooler::has_steps() const { return !jobs_.empty() && !jobs_.back().is_
 
 void LargeCooler::step() {
     Job& job = *std::ranges::find(jobs_, false, &Job::is_recorded);
+    if (!has_room_for(job)) return;
     job.is_recorded = !job.steps.step();
     Image& image = *job.image;
     if (image.pieces.copied_bytes() > image.pieces_memory.bytes())
         image.pieces_memory = UncountedBytes{image.pieces.copied_bytes()};
-    if (job.is_recorded) compress(job.image, job.traits);
+    if (!job.is_recorded) return;
+    short_since_us_ = 0;
+    compress(job.image, job.traits);
+}
+
+// The blob can be as large as the image. Most shortages are brief, so all jobs together wait for a second.
+bool LargeCooler::has_room_for(Job& job) {
+    constexpr std::int64_t kMaxWaitUs = 1'000'000;
+    const std::size_t bytes = job.pinned_value().type == Type::string ? job.bytes : job.image->pieces.copied_bytes();
+    if (bytes <= allocatable_with_reserve()) return true;
+    const std::int64_t now_us = shared_.clock.steady_us();
+    if (short_since_us_ == 0) short_since_us_ = now_us;
+    return_freed_pages();
+    if (now_us - short_since_us_ > kMaxWaitUs) give_up(job);
+    return false;
+}
+
+void LargeCooler::give_up(Job& job) {
+    remember_incompressible(job.pinned_value(), job.key.key, job.bytes, Reason::no_memory);
+    remove(job);
 }
 
 void LargeCooler::compress(const std::shared_ptr<Image>& image, unsigned traits) {
+    return_freed_pages();
     thread_.submit(
         [image, traits, &compressor = compressor_] {
             const std::vector<Bytes> pieces = image->pieces.all();
@@ -62,7 +85,8 @@ void LargeCooler::on_compressed(const Image& image) {
     value.blob = std::move(job->image->blob);
     remove(*job);
     if (!is_current || !shared_.keyspace.may_cool(*value.db, *entry)) return;
-    if (should_stay_hot(*entry, value.blob)) return remember_incompressible(*entry, value.blob.stored_bytes());
+    if (should_stay_hot(*entry, value.blob))
+        return remember_incompressible(entry->value(), entry->key(), value.blob.stored_bytes(), Reason::no_gain);
     on_blob_(*entry, std::move(value));
 }
 
@@ -76,19 +100,19 @@ bool LargeCooler::should_stay_hot(const Entry& entry, const cold::Ref& blob) con
 }
 
 // The interval grows with the size, so that further attempts take a small share of the time.
-void LargeCooler::remember_incompressible(const Entry& entry, std::size_t image_bytes) {
+void LargeCooler::remember_incompressible(const ValueRef& value, Bytes key, std::size_t image_bytes, Reason reason) {
     constexpr std::int64_t kMinRetryUs = 10'000'000;
     constexpr std::size_t kBytesPerRetryUs = 10;
     const std::int64_t now_us = shared_.clock.steady_us();
     std::erase_if(incompressible_, [&](const Incompressible& one) { return one.expires_us <= now_us; });
     const std::int64_t expires_us = now_us + kMinRetryUs + static_cast<std::int64_t>(image_bytes / kBytesPerRetryUs);
-    const ValueRef value = entry.value();
-    incompressible_.push_back({value.payload, std::string{entry.key()}, estimated_bytes(value), expires_us});
+    incompressible_.push_back({value.payload, std::string{key}, estimated_bytes(value), expires_us, reason});
 }
 
 bool LargeCooler::is_incompressible(const Entry& entry, std::size_t bytes) const {
-    if (shared_.settings.tier.mode != TierMode::compress || shared_.settings.tier.always) return false;
+    const bool needs_gain = shared_.settings.tier.mode == TierMode::compress && !shared_.settings.tier.always;
     return std::ranges::any_of(incompressible_, [&](const Incompressible& one) {
+        if (one.reason == Reason::no_gain && !needs_gain) return false;
         return one.payload == entry.value().payload && one.key == entry.key() && bytes <= one.bytes + one.bytes / 4 &&
                shared_.clock.steady_us() < one.expires_us;
     });

@@ -9,6 +9,7 @@
 //
 // With `tier-mode compress`, a value that takes much of maxmemory stays hot if it does not shrink. As a blob it could
 // be too large to become hot again, and every read would load all of it.
+// In any mode, a value stays hot if its image and its blob do not fit in `memory-limit`.
 #pragma once
 
 #include <functional>
@@ -55,6 +56,7 @@ class LargeCooler {
     };
     struct Job final : ValuePin {
         Job(LargeCooler& parent, Database& db, const Entry& entry, unsigned value_traits);
+        using ValuePin::pinned_value;
         void hurry() override;
         void finish() override;
         [[nodiscard]] bool has_value(const ValueRef& value) const { return pinned_value().payload == value.payload; }
@@ -67,15 +69,19 @@ class LargeCooler {
         Steps steps;
         bool is_recorded = false;
     };
+    enum class Reason : std::uint8_t { no_gain, no_memory };
     // Writes to the value are not tracked, and its address can be reused. So the record expires.
     struct Incompressible {
         const void* payload;
         std::string key;
         std::size_t bytes;
         std::int64_t expires_us;
+        Reason reason;
     };
     [[nodiscard]] bool should_stay_hot(const Entry& entry, const cold::Ref& blob) const;
-    void remember_incompressible(const Entry& entry, std::size_t image_bytes);
+    [[nodiscard]] bool has_room_for(Job& job);
+    void give_up(Job& job);
+    void remember_incompressible(const ValueRef& value, Bytes key, std::size_t image_bytes, Reason reason);
     void compress(const std::shared_ptr<Image>& image, unsigned traits);
     void on_compressed(const Image& image);
     void remove(const Job& job);
@@ -88,6 +94,7 @@ class LargeCooler {
     std::list<Job> jobs_;
     std::vector<Incompressible> incompressible_;
     std::uint64_t pending_bytes_ = 0;
+    std::int64_t short_since_us_ = 0;  // 0 if a job has fitted since
 };
 
 }  // namespace keel::tier

@@ -5,8 +5,10 @@
 
 #include "conf/settings/encodings.h"
 #include "datatypes/encodings/small_heap.h"
+#include "datatypes/keyspace/unfreed_bytes.h"
 #include "datatypes/string/string_value.h"
 #include "persistence/tier/value_image.h"
+#include "protocol/base/memory_use.h"
 #include "server/core/cold_keys.h"
 #include "server/tier/disk_reads.h"
 
@@ -44,13 +46,22 @@ std::shared_ptr<LargeLoads::Load> LargeLoads::find_or_queue(cold::View value, By
 
 Result<cold::LoadedValue> LargeLoads::get(cold::View value, Bytes key, bool may_time_out) {
     const std::shared_ptr<Load> load = find_or_queue(value, key);
+    if (load->is_refused && !may_time_out) {
+        load->is_done = load->is_refused = false;
+        load->status = {};
+    }
     if (!load->is_done) {
         if (value.is_on_disk()) ++shared_.counters.blocking_reads;
         shared_.wake();  // the event loop must see the other results that are taken here
     }
     while (!load->is_done && (load->status || !may_time_out)) {
-        if (!running_) submit(load);
-        if (running_) shared_.job_signal.wait();
+        const bool is_freeing = unfreed_bytes != 0;  // such as the values of a script's earlier commands
+        const std::uint64_t max_bytes = may_time_out ? loadable_bytes() : UINT64_MAX;
+        if (!running_ && load->needed_bytes <= max_bytes)
+            submit(load, max_bytes);
+        else if (!running_ && !is_freeing)
+            refuse(*load);
+        if (!load->is_done) shared_.job_signal.wait();
         if (thread_) thread_->run_completions();
         check_timeout();
     }
@@ -80,11 +91,12 @@ void LargeLoads::drop_unused() {
 }
 
 bool LargeLoads::work() {
+    const bool was_lacking = std::exchange(lacking_bytes_, 0) != 0;
     if (loads_.empty()) return false;
     bool has_changed = thread_ && thread_->run_completions() != 0;
     drop_unused();
     has_changed = start_next() || has_changed;
-    return check_timeout() || has_changed;
+    return check_timeout() || has_changed || (lacking_bytes_ != 0 && !was_lacking);
 }
 
 // Returns true if a load is done.
@@ -101,7 +113,7 @@ bool LargeLoads::start_next() {
     const std::int64_t now_us = shared_.clock.steady_us();
     if (held_bytes <= max_request_load_bytes(shared_.settings)) {
         over_budget_us_ = 0;
-        submit(load);
+        if (has_room_for(*load)) submit(load, loadable_bytes());
     } else if (over_budget_us_ == 0) {
         over_budget_us_ = now_us;
     } else if (now_us - over_budget_us_ > kMaxBudgetWaitUs) {
@@ -112,11 +124,40 @@ bool LargeLoads::start_next() {
     return load->is_done;
 }
 
-void LargeLoads::submit(const std::shared_ptr<Load>& load) {
+// Cooling goes first, and a value takes up to twice its size for that.
+std::uint64_t LargeLoads::loadable_bytes() const { return saturating_minus(allocatable_bytes(), 2 * cooling_bytes_()); }
+
+bool LargeLoads::has_room_for(Load& load) {
+    constexpr std::int64_t kMaxWaitUs = 10'000'000;
+    constexpr std::int64_t kMaxIdleWaitUs = 2'000'000;
+    if (load.needed_bytes <= loadable_bytes()) return true;
+    const std::int64_t now_us = shared_.clock.steady_us();
+    if (load.waits_since_us == 0) load.waits_since_us = load.progress_us = now_us;
+    if (cooling_bytes_() != 0 || unfreed_bytes != 0) load.progress_us = now_us;
+    const std::uint64_t lacking = saturating_minus(load.needed_bytes, allocatable_bytes());
+    if (lacking > shared_.settings.memory.max_bytes || now_us - load.progress_us > kMaxIdleWaitUs ||
+        now_us - load.waits_since_us > kMaxWaitUs) {
+        refuse(load);
+    } else {
+        lacking_bytes_ = lacking;
+        return_freed_pages();
+    }
+    return false;
+}
+
+void LargeLoads::refuse(Load& load) {
+    load.is_done = load.is_refused = true;
+    load.status = kNoMemoryForColdValues;
+}
+
+void LargeLoads::submit(const std::shared_ptr<Load>& load, std::uint64_t max_bytes) {
+    return_freed_pages();
     running_ = load;
     building_ = std::make_unique<Built>(*this);
     small_heap().share(true);
-    const auto job = [this, encodings = shared_.settings.encodings] { return build(*running_, encodings, *building_); };
+    const auto job = [this, encodings = shared_.settings.encodings, max_bytes] {
+        return build(*running_, encodings, max_bytes, *building_);
+    };
     if (!thread_ || !thread_->started()) thread_ = std::make_unique<Background>(shared_.wake, "tier_load");
     if (thread_->started())
         thread_->submit(job, [this](const Status& status) { complete(*running_, status); });
@@ -124,13 +165,18 @@ void LargeLoads::submit(const std::shared_ptr<Load>& load) {
         complete(*load, job());
 }
 
-// On the thread.
-Status LargeLoads::build(const Load& load, const Encodings& encodings, Built& built) {
+// On the thread. Each stage tells the size of the next.
+Status LargeLoads::build(const Load& load, const Encodings& encodings, std::uint64_t max_bytes, Built& built) {
+    const auto exceeds = [&](std::uint64_t bytes) {
+        if (bytes > max_bytes) built.needed_bytes = bytes;
+        return bytes > max_bytes;
+    };
     UncountedBytes extent_memory;
     Extent extent;
     Bytes envelope;
     if (load.stored.is_on_disk()) {
         const cold::Location location = load.stored.location();
+        if (exceeds(2 * location.bytes)) return {};
         extent_memory = UncountedBytes{location.bytes};
         extent = Extent{location};
         const CallTimer::Scope call{timer_};
@@ -140,6 +186,7 @@ Status LargeLoads::build(const Load& load, const Encodings& encodings, Built& bu
         envelope = load.stored.envelope();
     }
     KEEL_TRY(const std::size_t size, Decompressor::image_size(envelope));
+    if (exceeds(extent_memory.bytes() + size)) return {};
     UncountedBytes image_memory{size};
     BlockPtr image{Block::make(size)};
     image->size = size;
@@ -151,6 +198,7 @@ Status LargeLoads::build(const Load& load, const Encodings& encodings, Built& bu
         built.memory = std::move(image_memory);
         return {};
     }
+    if (exceeds(size + usual_bytes_to_load(image->bytes()))) return {};
     built.memory = UncountedBytes{bytes_to_load(image->bytes())};
     KEEL_TRY(cold::LoadedValue value, load_image(image->bytes(), encodings));
     built.value = value.release();
@@ -164,6 +212,12 @@ void LargeLoads::complete(Load& load, const Status& status) {
     if (load.stored.is_on_disk()) {
         ++shared_.counters.reads;
         shared_.counters.read_us += static_cast<std::uint64_t>(now_us - load.started_us);
+    }
+    if (building_->needed_bytes != 0) {
+        load.needed_bytes = building_->needed_bytes;
+        building_.reset();
+        running_.reset();
+        return;
     }
     load.is_done = true;
     load.status = status ? Status{} : Status{cold::read_error(status.error())};

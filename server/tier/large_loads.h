@@ -10,8 +10,11 @@
 //      disk_reads.h.
 //   2. A result does not count against maxmemory until its value becomes hot.
 //   3. No prefetch starts while the unused results exceed max_request_load_bytes().
+//   4. A client's load takes no more than the free memory. If it needs more, it waits while the tier cools other values,
+//      and fails when that frees nothing more. The loads of a replayed command have no limit.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -23,7 +26,9 @@ namespace keel::tier {
 
 class LargeLoads {
   public:
-    LargeLoads(Shared& shared, LazyFree& lazy_free) : shared_(shared), lazy_free_(lazy_free) {}
+    // `cooling_bytes` returns the size of the values that are being compressed or written.
+    LargeLoads(Shared& shared, LazyFree& lazy_free, std::function<std::uint64_t()> cooling_bytes)
+        : shared_(shared), lazy_free_(lazy_free), cooling_bytes_(std::move(cooling_bytes)) {}
     ~LargeLoads();
     LargeLoads(const LargeLoads&) = delete;
     LargeLoads& operator=(const LargeLoads&) = delete;
@@ -38,6 +43,10 @@ class LargeLoads {
     void note_promoted(cold::View value);
     // Takes results, starts the next load, and checks tier-timeout. Returns true if a KeyLoad has changed.
     bool work();
+    // A load is allocating memory.
+    [[nodiscard]] bool is_busy() const { return running_ && !is_overdue_; }
+    // What the next load needs beyond the free memory.
+    [[nodiscard]] std::uint64_t lacking_bytes() const { return lacking_bytes_; }
 
   private:
     struct Built final : cold::LoadedValue::Holder {
@@ -48,12 +57,17 @@ class LargeLoads {
 
         LargeLoads& owner;
         UncountedBytes memory;
+        std::uint64_t needed_bytes = 0;  // set instead of the value, if that does not fit
     };
     struct Load : KeyLoad {
         cold::Ref stored;
         UncountedBytes blob_memory;  // of a blob that may be written to disk meanwhile, and then has no other owner
         std::string key;
         std::int64_t started_us = 0;
+        std::uint64_t needed_bytes = 0;   // as far as it is known
+        std::int64_t waits_since_us = 0;  // for memory
+        std::int64_t progress_us = 0;     // when memory was last being freed for it
+        bool is_refused = false;
         std::unique_ptr<Built> built;  // null after an error, or once it was taken
     };
     using Loads = std::vector<std::shared_ptr<Load>>;
@@ -62,17 +76,22 @@ class LargeLoads {
     [[nodiscard]] std::shared_ptr<Load> find_or_queue(cold::View value, Bytes key);
     void drop_unused();
     bool start_next();
-    void submit(const std::shared_ptr<Load>& load);
-    Status build(const Load& load, const Encodings& encodings, Built& built);
+    [[nodiscard]] std::uint64_t loadable_bytes() const;
+    bool has_room_for(Load& load);
+    static void refuse(Load& load);
+    void submit(const std::shared_ptr<Load>& load, std::uint64_t max_bytes);
+    Status build(const Load& load, const Encodings& encodings, std::uint64_t max_bytes, Built& built);
     void complete(Load& load, const Status& status);
     bool check_timeout();
 
     Shared& shared_;
     LazyFree& lazy_free_;
+    std::function<std::uint64_t()> cooling_bytes_;
     Loads loads_;  // in the order of their requests
     std::shared_ptr<Load> running_;
     std::unique_ptr<Built> building_;
     std::int64_t over_budget_us_ = 0;  // since when; 0 if it is not
+    std::uint64_t lacking_bytes_ = 0;
     bool is_overdue_ = false;
     WarningLimit warnings_;
     CallTimer timer_;

@@ -25,6 +25,7 @@ struct Pressure {
     std::int64_t used_bytes = 0;
     std::int64_t cold_bytes = 0;     // the part that cooling cannot free: entries, and blobs unless they can go to disk
     std::int64_t pending_bytes = 0;  // the part that is being compressed or written
+    std::int64_t lacking_bytes = 0;  // for loading a large value within `memory-limit`
     std::int64_t hot_percent = 0;
     std::int64_t disk_free_bytes = INT64_MAX;  // after the pending writes
     bool is_log_full = false;                  // whatever disk_free_bytes says
@@ -40,7 +41,9 @@ struct Pressure {
     // How much more should be cooled now.
     [[nodiscard]] std::int64_t wanted_bytes() const {
         const std::int64_t max_pending = std::max(headroom(), kMebibyte);
-        const std::int64_t wanted = std::min({above_target(), above_reserve(), max_pending}) - pending_bytes;
+        const std::int64_t of_limit = std::min(above_target(), above_reserve());
+        const std::int64_t of_load = lacking_bytes == 0 ? of_limit : lacking_bytes + 2 * batch_bytes();
+        const std::int64_t wanted = std::min(std::max(of_limit, of_load), max_pending) - pending_bytes;
         return is_disk_blocked() ? 0 : std::min(wanted, disk_free_bytes);
     }
     [[nodiscard]] bool should_start() const { return wanted_bytes() > batch_bytes(); }

@@ -19,6 +19,7 @@
 #include "conf/settings_view.h"
 #include "persistence/tier/storage.h"
 #include "protocol/base/log.h"
+#include "protocol/base/memory_use.h"
 #include "server/tier/cooling_allowance.h"
 
 namespace keel::tier {
@@ -121,5 +122,8 @@ struct PendingValue {
     }
     [[nodiscard]] std::size_t bytes() const { return blob.stored_bytes() + key.size() + sizeof(PendingValue); }
 };
+
+// Before a thread allocates much: it cannot reuse the pages that others have freed, although they count as allocatable.
+inline void return_freed_pages() { purge_allocator_above(allocatable_bytes() / 16); }
 
 }  // namespace keel::tier

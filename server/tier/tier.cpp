@@ -46,7 +46,7 @@ Tier::Tier(const Dependencies& deps)
           shared_, segments_, [this](tier::PendingValue value) { disk_->writer.add(std::move(value)); },
           [this] { return is_on() && is_over_a_limit(); }),
       walk_(shared_, cooler_),
-      large_loads_(shared_, deps_.lazy_free),
+      large_loads_(shared_, deps_.lazy_free, [this] { return pending_bytes(); }),
       lender_(shared_, large_loads_, [this] { return pressure(); }) {
     deps_.keyspace.cold_store = this;
 }
@@ -115,7 +115,9 @@ Status Tier::run(Context& cx, const Call& call) {
         has_unnamed_keys_ = has_unnamed_keys_ || call.command->name() == "debug";
     }
     // Inside a transaction or a script, a write cannot wait for room in any other way.
-    if (call.command->is(Flag::write) && cx.caller->deny_blocking) {
+    // Neither can a read, after earlier ones have made so many values hot that the next might not fit.
+    if (cx.caller->deny_blocking &&
+        (call.command->is(Flag::write) || loaded_bytes() - loaded_before_work_ > allocatable_bytes() / 4)) {
         const auto key_at = static_cast<std::size_t>(call.command->first_key());
         written_db_ = cx.db().index();
         written_key_ = key_at < call.words.size() ? call.words[key_at] : Bytes{};
@@ -169,6 +171,7 @@ tier::Pressure Tier::pressure() const {
         .used_bytes = signed_bytes(tier::saturating_minus(used_bytes(), unfreed_bytes)) - spared_bytes_,
         .cold_bytes = static_cast<std::int64_t>(static_cast<double>(usage.keys()) * cooler_.bytes_per_key()),
         .pending_bytes = signed_bytes(uses_disk ? pending_bytes() : cooler_.pending_bytes()),
+        .lacking_bytes = signed_bytes(large_loads_.lacking_bytes()),
         .hot_percent = has_loaded_ ? 0 : shared_.settings.tier.hot_percent};
     now.is_exhausted = walk_.is_exhausted() && !has_used_memory_changed(now.used_bytes);
     if (uses_disk) {
@@ -250,6 +253,13 @@ void Tier::cool() {
     if (disk_) disk_->writer.work();
 }
 
+// Neither a load nor the cooler knows how much more the other will allocate. So they take turns, unless much is free.
+bool Tier::has_cooling_steps() const {
+    constexpr std::uint64_t kAmpleFactor = 8;
+    return cooler_.large().has_steps() &&
+           (!large_loads_.is_busy() || allocatable_bytes() / kAmpleFactor > cooler_.pending_bytes());
+}
+
 void Tier::advance_jobs() {
     segments_.set_child(shared_.keyspace.forks(), shared_.keyspace.beside_child());
     if (has_completions_ && has_completions_.exchange(false)) {
@@ -259,7 +269,7 @@ void Tier::advance_jobs() {
         if (disk_) disk_->compactor.thread().run_completions();
     }
     has_progressed_ = large_loads_.work() || has_progressed_;
-    if (cooler_.large().has_steps()) {
+    if (has_cooling_steps()) {
         const std::int64_t end_us = shared_.clock.steady_us() + kCoolingSliceUs;
         do cooler_.large().step();
         while (cooler_.large().has_steps() && shared_.clock.steady_us() < end_us);
@@ -279,7 +289,8 @@ void Tier::cool_slice(const tier::Pressure& before) {
     const bool was_exhausted = walk_.is_exhausted();
     if (was_exhausted && started_us < next_search_us_) return;
     const auto hot_bytes = static_cast<double>(before.used_bytes - before.cold_bytes);
-    const double share = std::clamp(static_cast<double>(before.above_target()) / hot_bytes, kMinShare, 1.0);
+    const double share =
+        std::clamp(static_cast<double>(before.above_target() + before.lacking_bytes) / hot_bytes, kMinShare, 1.0);
     const std::uint64_t enough_bytes = pending_bytes() + static_cast<std::uint64_t>(before.wanted_bytes());
     const auto wants_more = [&] { return pending_bytes() < enough_bytes; };
     const std::uint64_t passes = walk_.passes();
@@ -296,7 +307,7 @@ bool Tier::has_used_memory_changed(std::int64_t used_bytes) const {
 }
 
 std::int64_t Tier::next_work_us(std::int64_t now_us) const {
-    if (is_cooling_ || has_progressed_ || deps_.key_gate.has_work() || cooler_.large().has_steps() ||
+    if (is_cooling_ || has_progressed_ || deps_.key_gate.has_work() || has_cooling_steps() ||
         (has_loaded_ && !deps_.loading.active()) ||
         (disk_ && (disk_->compactor.has_work() || disk_->reads.has_unsubmitted())))
         return now_us;
@@ -391,7 +402,10 @@ bool Tier::wait_for_a_job() {
         return true;
     };
     cooler_.flush();
-    if (cooler_.large().has_steps()) return true;
+    if (cooler_.large().has_steps()) {
+        if (!has_cooling_steps()) shared_.job_signal.wait();
+        return true;
+    }
     if (!disk_) return drain_cooler();
     disk_->writer.work();
     return disk_->compactor.has_work() || drain(disk_->writer) || drain_cooler() || drain(disk_->compactor);

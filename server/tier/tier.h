@@ -118,6 +118,7 @@ class Tier final : public cold::Store, public Service {
     [[nodiscard]] bool has_used_memory_changed(std::int64_t used_bytes) const;
     void check_timeouts();
     Status open_disk();
+    [[nodiscard]] bool has_cooling_steps() const;
     void advance_jobs();
     [[nodiscard]] bool wait_for_a_job();
     void cool_slice(const tier::Pressure& before);

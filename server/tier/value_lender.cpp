@@ -5,6 +5,7 @@
 #include <bit>
 
 #include "datatypes/keyspace/database_namespaces.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "protocol/base/check.h"
 #include "server/session/session.h"
 
@@ -54,6 +55,8 @@ Status ValueLender::run(Context& cx, const Call& call) {
 
 Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loaded& loaded) {
     if (loaded.bytes > max_request_load_bytes(shared_.settings) && !cx.caller->is_obeyed) return kTooManyColdValues;
+    if (loaded.bytes > PoolRoom::kMinRequestBytes && allocatable_bytes() == 0 && !cx.caller->is_obeyed)
+        return kNoMemoryForColdValues;
     KEEL_DCHECK(entry.is_cold());
     const cold::View stored{entry.payload()};
     KEEL_TRY(cold::LoadedValue value, cx.keyspace.cold_store->load(stored, key.text));
@@ -94,6 +97,8 @@ bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes, bool is_
         (shared_.settings.tier.mode == TierMode::off || !now.can_absorb(static_cast<std::int64_t>(bytes))))
         return false;
     if (has_room && !fills_namespace && !shared_.keyspace.beside_child()) return true;
+    // Cooling a large value in exchange takes up to twice its size.
+    if (is_large_collection && now.above_target() > 0 && allocatable_bytes() / 4 < bytes) return false;
     if (is_large_collection && now.can_absorb(static_cast<std::int64_t>(bytes))) return true;
     // Another value becomes cold in exchange, or is evicted. A full server is usually just above its limit; but while
     // writers wait for room, reads must not take it.

@@ -1,0 +1,198 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""One request on a large value, beside a full cache, keeps `memory-limit`: it succeeds, or gets OOM and changes nothing."""
+import contextlib
+import json
+import os
+import pathlib
+import random
+import re
+import signal
+
+import pytest
+
+import clusters
+from keel import hang_timeout, info_of, keel_only, wait_for
+from resp import Error
+
+pytestmark = keel_only
+
+MB = 1 << 20
+LIMIT = 128 * MB
+CONFIG = {"memory-limit": LIMIT, "maxmemory": "auto", "maxmemory-policy": "volatile-lru"}
+AOF = {"appendonly": "yes", "auto-aof-rewrite-percentage": 0}
+RANDOM = random.Random(0)
+
+
+def number(c, section, field):
+    return int(info_of(c, section)[field])
+
+
+def fill_cache(c, tag=""):
+    value = RANDOM.randbytes(50_000)
+    for batch in range(1000):
+        c.pipeline(["SET", "%scache:%d:%d" % (tag, batch, i), value, "EX", 100_000] for i in range(20))
+        if number(c, "stats", "evicted_keys") > 0:
+            return
+    pytest.fail("the cache has not filled the memory")
+
+
+@contextlib.contextmanager
+def within_the_limit(server):
+    """The peak of the resident memory, without the program's own pages, which the kernel can drop."""
+    process = pathlib.Path("/proc/%d" % server.pid)
+    (process / "clear_refs").write_text("5")
+    yield
+    kb = {name: int(value) for name, value in re.findall(r"(\w+):\s*(\d+) kB", (process / "status").read_text())}
+    assert (kb["VmHWM"] - kb["RssFile"]) * 1024 < LIMIT
+
+
+def connect(server):
+    return server.client(timeout=hang_timeout(120))
+
+
+def is_oom(reply):
+    return isinstance(reply, Error) and "OOM" in reply and "memory-limit" in reply
+
+
+def fill_hash(c, key, megabytes):
+    for part in range(megabytes):
+        c("HSET", key, *(word for i in range(10) for word in ("%d:%d" % (part, i), RANDOM.randbytes(100_000))))
+
+
+def test_migrate_refuses_a_value_that_does_not_fit(start):
+    source, target = start(CONFIG), start()
+    with connect(source) as c, connect(target) as other:
+        fill_hash(c, "large", 30)
+        fill_hash(c, "small", 3)
+        fill_cache(c)
+        with within_the_limit(source):
+            reply = c("MIGRATE", "127.0.0.1", target.port, "", 0, 60_000, "KEYS", "large", "small")
+        assert is_oom(reply) and reply.startswith('OOM key "large"')
+        assert (c("HLEN", "large"), c("HLEN", "small"), other("HLEN", "large"), other("HLEN", "small")) == (300, 0, 0, 30)
+
+
+def test_copy_is_propagated_without_serializing_a_large_value(start):
+    server = start({**CONFIG, **AOF, "maxmemory": 100 * MB})
+    with connect(server) as c:
+        assert c("CMS.INITBYDIM", "sketch", 1_000_000, 10) == "OK"
+        c("CMS.INCRBY", "sketch", "item", 7)
+        assert c("CONFIG", "SET", "rdbcompression", "no") == "OK"
+        with within_the_limit(server):
+            assert c("COPY", "sketch", "copy") == 1
+        assert c("CONFIG", "SET", "memory-limit", 0) == c("DEBUG", "LOADAOF") == "OK"
+        assert c("CMS.QUERY", "copy", "item") == [7]
+
+
+def test_many_random_members(start):
+    server = start(CONFIG)
+    total = 800_000
+    with connect(server) as c:
+        for first in range(0, total, 10_000):
+            c("HSET", "hash", *(word for i in range(first, first + 10_000) for word in (i, 1)))
+        fill_cache(c)
+        for count in (total // 4, total // 2):
+            with within_the_limit(server):
+                fields = c("HRANDFIELD", "hash", count)
+            assert len(set(fields)) == len(fields) == count
+            assert 0.48 < sum(int(field) % 2 for field in fields) / count < 0.52
+
+
+@pytest.fixture(scope="module")
+def documents(start_for_file):
+    server = start_for_file({**CONFIG, **AOF})
+    with connect(server) as c:
+        c("JSON.SET", "doc", "$", '[{"rows":[]}]')
+        row = json.dumps({"text": "x" * 500, "list": list(range(40))})
+        for _ in range(50):
+            c("JSON.ARRAPPEND", "doc", "$[0].rows", *[row] * 1000)
+        fill_cache(c)
+    return server
+
+
+@pytest.mark.parametrize("words", [
+    "JSON.GET doc", "JSON.GET doc $[0].rows $.none", "JSON.MGET doc doc $", "JSON.GET doc $..*", "JSON.GET doc $[0].rows.append(1)",
+    "JSON.TYPE doc $..*", "JSON.DEBUG MEMORY doc $..*", "JSON.CLEAR doc $..*", "JSON.DEL doc $..list[*]",
+    "JSON.NUMINCRBY doc $..list[*] 1", "JSON.SET doc $..list[*] 1", "JSON.ARRPOP doc $",
+])
+def test_a_json_command_that_does_not_fit(documents, words):
+    with connect(documents) as c:
+        changes = number(c, "persistence", "rdb_changes_since_last_save")
+        with within_the_limit(documents):
+            [reply] = c.pipeline([["MULTI"], words.split(), ["EXEC"]])[-1]
+        assert is_oom(reply)
+        assert number(c, "persistence", "rdb_changes_since_last_save") == changes
+        assert c("JSON.GET", "doc", "$[0].rows[-1].list[-1]") == b"[39]"
+
+
+def test_claiming_and_trimming_many_pending_entries(start):
+    server = start({**CONFIG, **AOF})
+    total = 400_000
+    with connect(server) as c:
+        c("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
+        for _ in range(total // 5000):
+            c("EVAL", "for i = 1, 5000 do redis.call('XADD', 's', '0-*', 'f', 1) end "
+                      "redis.call('XREADGROUP', 'GROUP', 'g', 'old', 'STREAMS', 's', '>')", 0)
+        fill_cache(c)
+        with within_the_limit(server):
+            cursor, claimed, _ = c("XAUTOCLAIM", "s", "g", "new", 0, 0, "COUNT", total, "JUSTID")
+            assert 100 < len(claimed) < total and cursor == b"0-%d" % (len(claimed) + 1)
+            assert is_oom(c("XCLAIM", "s", "g", "new", 0, *("0-%d" % i for i in range(1, 100_000)), "JUSTID"))
+            assert is_oom(c("XTRIM", "s", "MAXLEN", 0, "DELREF"))
+            assert is_oom(c("XADD", "s", "DELREF", "MINID", 1, "*", "f", 1))
+            assert c("XLEN", "s") == c("XPENDING", "s", "g")[0] == total
+            assert c("XTRIM", "s", "MINID", "0-1001", "DELREF") == 1000
+            assert c("XTRIM", "s", "MAXLEN", 0) == total - 1000
+
+
+def test_messages_for_a_stalled_cluster_node(start):
+    started = []
+
+    def start_node(config=None, **more):
+        started.append(start({**CONFIG, **(config or {})}, **more))
+        return started[-1]
+    clusters.cluster(start_node, 3, 0, config={"cluster-node-timeout": 600_000})
+    publisher, stalled, listener = started
+    with connect(publisher) as c, connect(listener) as subscriber:
+        fill_cache(c, "{b}")
+        subscriber("SUBSCRIBE", "large")
+        message = RANDOM.randbytes(3 * MB)
+        c("PUBLISH", "large", message)
+        assert subscriber.read() == [b"message", b"large", message]
+        os.kill(stalled.pid, signal.SIGSTOP)
+        try:
+            with within_the_limit(publisher):
+                for _ in range(600):
+                    c("PUBLISH", "channel", message[:100_000])
+        finally:
+            os.kill(stalled.pid, signal.SIGCONT)
+        assert re.search(rb"total_cluster_links_buffer_limit_exceeded:[1-9]", c("CLUSTER", "INFO"))
+
+
+@pytest.fixture(scope="module")
+def tier(start_for_file):
+    server = start_for_file({**CONFIG, "maxmemory-policy": "noeviction", "tier-mode": "disk", "tier-max-size": "1gb",
+                           "tier-timeout": 600_000})
+    with connect(server) as c:
+        for i in range(12):
+            fill_hash(c, "hash:%d" % i, 12)
+        for i in range(2000):
+            c("SET", i, RANDOM.randbytes(100_000))
+        wait_for(lambda: c("OBJECT", "TIER", "hash:0") == b"disk", 60)
+    return server
+
+
+def test_clients_take_turns_to_load_large_cold_values(tier):
+    with contextlib.ExitStack() as stack, within_the_limit(tier):
+        clients = [stack.enter_context(connect(tier)) for _ in range(12)]
+        for i, client in enumerate(clients):
+            client.send("HSTRLEN", "hash:%d" % i, "0:0")
+        assert [client.read() for client in clients] == [100_000] * 12
+
+
+def test_a_request_for_many_cold_values(tier):
+    with connect(tier) as c, within_the_limit(tier):
+        assert c("MGET", *range(1500)).code == "OOM"
+        assert [len(value) for value in c("MGET", *range(10))] == [100_000] * 10
+        script = "local n = 0 for i = 0, 11 do n = n + redis.call('HLEN', 'hash:' .. i) end return n"
+        reply = c("EVAL", script, 0)
+        assert reply == 12 * 120 or is_oom(reply)
