@@ -171,7 +171,7 @@ def test_messages_for_a_stalled_cluster_node(start):
 @pytest.fixture(scope="module")
 def tier(start_for_file):
     server = start_for_file({**CONFIG, "maxmemory-policy": "noeviction", "tier-mode": "disk", "tier-max-size": "1gb",
-                           "tier-timeout": 600_000})
+                             "tier-timeout": 600_000})
     with connect(server) as c:
         for i in range(12):
             fill_hash(c, "hash:%d" % i, 12)

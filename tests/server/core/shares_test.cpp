@@ -87,8 +87,9 @@ double part_of_time(SharedClients& clients, const Connection& one, bool orders_b
 }
 
 TEST_CASE("shares: each ceiling holds for all connections together, which take turns") {
-    const UserLimit limit = GENERATE(UserLimit{.requests_per_s = 200}, UserLimit{.cpu_percent = 20},
-                                     UserLimit{.bytes_per_s = 20'000}, UserLimit{.cpu_percent = 90, .requests_per_s = 200});
+    const UserLimit limit =
+        GENERATE(UserLimit{.requests_per_s = 200}, UserLimit{.cpu_percent = 20}, UserLimit{.bytes_per_s = 20'000},
+                 UserLimit{.cpu_percent = 90, .requests_per_s = 200});
     SharedClients clients;
     clients.shares().set_limits({{"app", limit}});
     std::vector<const Connection*> connections(10);
