@@ -42,6 +42,8 @@ void Loop::turn(bool may_wait) {
     // Connections first: whoever was accepted before a request came is there when it runs.
     if (rang || server.poller.may_have_more()) server.poller.poll();
     const std::uint64_t started = CycleClock::ticks();
+    BackgroundTime& background_time = server.keyspace.background_time;
+    const std::int64_t started_us = background_time.is_in_use() ? server.clock.steady_us() : 0;
     const std::uint64_t commands_before = server.stats.commands;
     const std::int64_t now_ms = server.clock.wall_ms();
     server.keyspace.set_now(now_ms);
@@ -52,7 +54,9 @@ void Loop::turn(bool may_wait) {
     if (stopped_) return;
 
     const auto flush = [&server] { end_turn(server); };
+    if (started_us != 0) background_time.note_foreground(server.clock.steady_us() - started_us);
     server.scheduler.run_background(flush);
+    background_time.end_iteration();
     const std::int64_t now_us = server.clock.steady_us();
     if (const std::uint64_t ticks = server.scheduler.run_periodic(now_us, flush); ticks != 0)
         server.stats.loop.cron_ns += CycleClock::ns(ticks);

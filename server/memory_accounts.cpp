@@ -22,7 +22,6 @@ namespace {
 
 constexpr std::uint64_t kKernelBytesPerSocket = 4096;  // without its buffers
 constexpr std::uint64_t kBytesPerPageTableByte = 512;
-constexpr std::int64_t kCountingSliceUs = 250;
 
 std::uint64_t excess_over(std::uint64_t bytes, std::uint64_t others) { return bytes - std::min(bytes, others); }
 
@@ -177,7 +176,7 @@ void MemoryAccounts::derive_sizes() { derive_memory_sizes(server_.config.edit(se
 
 bool MemoryAccounts::work() {
     if (counts_keys_in_background()) [[unlikely]]
-        server_.keyspace.accounts()->scan(server_.clock, kCountingSliceUs);
+        server_.keyspace.accounts()->scan(server_.clock, server_.keyspace.background_time.grant(slices::kKeyScanUs));
     if (have_tables_changed()) measure_tables();
     if (server_.keyspace.beside_child()) guard.watch();
     return guard.work();

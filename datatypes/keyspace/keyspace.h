@@ -26,6 +26,7 @@
 #include "datatypes/keyspace/pinned_keys.h"
 #include "datatypes/keyspace/pool_room.h"
 #include "datatypes/keyspace/shared_keys.h"
+#include "protocol/base/background_time.h"
 
 namespace keel {
 
@@ -179,6 +180,7 @@ class Keyspace {
     KeyChanges changes;
     DatasetParts parts;
     PoolRoom pool;
+    BackgroundTime background_time;
     search::Catalog* search = nullptr;  // null in programs without search
 
   private:

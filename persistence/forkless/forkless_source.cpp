@@ -49,7 +49,10 @@ struct ForklessSource::Job {
 };
 
 ForklessSource::ForklessSource(Keyspace& keyspace, const SettingsView& settings, const Clock& clock)
-    : keyspace_(keyspace), settings_(settings), clock_(clock), pacer_(clock, settings.debug.slice_delay_us) {}
+    : keyspace_(keyspace),
+      settings_(settings),
+      clock_(clock),
+      pacer_(clock, keyspace.background_time, settings.debug.slice_delay_us) {}
 
 ForklessSource::~ForklessSource() {
     stop(last_id_);

@@ -199,10 +199,10 @@ Status SlotTransfers::check_memory(std::uint64_t bytes) const {
 }
 
 bool SlotTransfers::delete_keys(const SlotSet& slots) {
-    constexpr std::int64_t kSliceUs = 250;
     if (!deps_.own_writes.allows(OwnWrite::slot_deletion)) return false;
     deps_.keyspace.hide_slots((hidden_ = hidden_.with(slots)).filter());
-    const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
+    const std::int64_t until_us =
+        deps_.clock.steady_us() + deps_.keyspace.background_time.grant(slices::kSlotDeletionUs);
     const unsigned first = delete_slot_;
     for (unsigned step = 0; step < kSlotCount; ++step) {
         const unsigned slot = (first + step) % kSlotCount;

@@ -10,7 +10,7 @@
 // Invariants:
 //   1. The tasks of a phase run in the order of registration.
 //   2. Settle and background tasks run in every iteration, and return at once if they have nothing to do. A background
-//      task limits its own slice, because clients wait while it runs.
+//      task gets its slice from Keyspace::background_time, because clients wait while it runs.
 //   3. The loop never sleeps past the wake-up time of a task.
 #pragma once
 

@@ -44,7 +44,7 @@ class Service {
 
     // In each iteration, before replies are sent and before blocked clients time out.
     virtual void settle() {}
-    // In each iteration, after replies are sent. It limits its own slice, because clients wait while it runs. Returns true if
+    // In each iteration, after replies are sent. It gets its slice from Keyspace::background_time. Returns true if
     // it may have changed data or written to a client.
     virtual bool work() { return false; }
     // When those two must run even if no input arrives, by the steady clock.

@@ -8,6 +8,7 @@
 
 #include "conf/settings/clients.h"
 #include "conf/settings/replication.h"
+#include "protocol/base/background_time.h"
 #include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "protocol/resp/reply_cursor.h"
@@ -213,8 +214,7 @@ void ShardLinks::close(LinkId id) {
 }
 
 void ShardLinks::work() {
-    constexpr std::int64_t kSliceUs = 500;
-    const std::int64_t end_us = deps_.clock.steady_us() + kSliceUs;
+    const std::int64_t end_us = deps_.clock.steady_us() + slices::kShardRepliesUs;
     do {
         const LinkId id = ready_.front();
         ready_.pop_front();

@@ -11,7 +11,6 @@ namespace keel {
 namespace {
 
 constexpr std::uint64_t kOneMegabyte = std::uint64_t{1} << 20;
-constexpr std::int64_t kSliceUs = 100;
 constexpr std::int64_t kRest = 9;  // times as long as a slice took
 // Closing a hole of 100 kB among pages that are nine tenths full means to move nearly 1 MB: some milliseconds.
 constexpr std::uint64_t kBytesPerUs = 10;
@@ -122,10 +121,12 @@ void Compaction::work(bool evicting) {
     }
     const std::int64_t started_us = clock_.steady_us();
     if (started_us < next_us_ && !is_urgent()) return;
-    const bool more = compactor_.step(kSliceUs);
+    const bool more = compactor_.step(keyspace_.background_time.grant(slices::kCompactionUs));
     const std::int64_t ended_us = clock_.steady_us();
     owed_us_ = std::max<std::int64_t>(owed_us_ - (ended_us - started_us), 0);
-    next_us_ = more && is_urgent() ? 0 : ended_us + kRest * std::max<std::int64_t>(ended_us - started_us, kSliceUs);
+    next_us_ = more && is_urgent()
+                   ? 0
+                   : ended_us + kRest * std::max<std::int64_t>(ended_us - started_us, slices::kCompactionUs);
     if (running()) return;
     measure();
     // What was deleted during the pass is for the next one.

@@ -81,7 +81,7 @@ class Compaction {
     [[nodiscard]] bool is_hurried() const { return hurry_until_us_ != 0; }
     [[nodiscard]] bool is_urgent() const { return is_hurried() || tight(); }
 
-    const Keyspace& keyspace_;
+    Keyspace& keyspace_;
     Compactor compactor_;
     const Memory& settings_;
     const Clock& clock_;

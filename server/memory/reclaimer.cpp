@@ -55,14 +55,14 @@ void Reclaimer::run_eviction(Evictor& evictor, absl::FunctionRef<void()> evict) 
 }
 
 bool Reclaimer::expire() {
-    constexpr std::int64_t kSliceUs = 250;
     Keyspace& keyspace = deps_.keyspace;
     const auto earliest = deps_.own_writes.allows(OwnWrite::expiry) ? keyspace.earliest_deadline() : std::nullopt;
     if (!earliest || *earliest > keyspace.now()) return false;
     const std::uint64_t started = CycleClock::ticks();
     {
         const OwnWriteScope scope{deps_.own_writes, OwnWrite::expiry};
-        static_cast<void>(keyspace.remove_due(keyspace.now(), deps_.clock, kSliceUs));
+        static_cast<void>(
+            keyspace.remove_due(keyspace.now(), deps_.clock, keyspace.background_time.grant(slices::kExpiryUs)));
     }
     deps_.stats.loop.expire_ns += CycleClock::ns(CycleClock::ticks() - started);
     deps_.latency.note("expire-cycle", started, deps_.settings.latency.monitor_threshold_ms, deps_.clock);

@@ -19,8 +19,6 @@ namespace keel {
 
 namespace {
 
-constexpr std::int64_t kNamespaceSliceUs = 250;
-
 Error refuse_in_namespace(Namespace& space, bool is_oversized) {
     KEEL_DCHECK(is_oversized || space.is_over_limit());  // invariant 1
     ++space.counters.refused;
@@ -195,14 +193,14 @@ Status NamespaceLimits::admit_from_script(const Session& session, Footprint& foo
 void NamespaceLimits::reset_counters() { namespaces_.reset_counters(); }
 
 bool NamespaceLimits::work() {
-    if (namespaces_.is_scanning()) namespaces_.scan(clock_, kNamespaceSliceUs);
+    if (namespaces_.is_scanning()) namespaces_.scan(clock_, keyspace_.background_time.grant(slices::kKeyScanUs));
     if (!is_enforced()) return false;
     if (has_tier()) executor_.drain_effects();  // charges the values that the tier has moved
     std::optional<std::int64_t> end_us;
     for (std::size_t left = limited_.size(); left > 0; --left) {
         next_limited_ = (next_limited_ + 1) % limited_.size();
         if (!work_on(*limited_[next_limited_])) continue;
-        if (!end_us) end_us = clock_.steady_us() + kNamespaceSliceUs;
+        if (!end_us) end_us = clock_.steady_us() + keyspace_.background_time.grant(slices::kNamespaceLimitsUs);
         if (clock_.steady_us() >= *end_us) break;  // the next call continues here
     }
     return end_us.has_value();

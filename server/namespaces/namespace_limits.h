@@ -80,7 +80,7 @@ class NamespaceLimits final : public Service {
     // Evicts for the session's earlier scripts. Returns a limit that needs more time, or null.
     [[nodiscard]] Limit* evict_for_scripts(const Session& session);
 
-    const Keyspace& keyspace_;
+    Keyspace& keyspace_;
     Namespaces& namespaces_;
     Evictor& server_evictor_;
     Reclaimer& reclaimer_;

@@ -98,10 +98,9 @@ void FullSync::announce_new_data() {
 }
 
 bool FullSync::load_some() {
-    constexpr std::int64_t kSliceUs = 1000;
     // The old data has to make room first. The end of its freeing wakes the event loop.
     if (deps_.keyspace.bytes_being_freed() > allocatable_bytes()) return false;
-    const std::int64_t until_us = deps_.clock.steady_us() + kSliceUs;
+    const std::int64_t until_us = deps_.clock.steady_us() + slices::kFullSyncLoadUs;
     while (loads_ && deps_.clock.steady_us() < until_us) {
         const Result<bool> done = deps_.snapshots.load_some();
         if (!done || *done) loaded(done ? Status{} : Status{done.error()});

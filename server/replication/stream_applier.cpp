@@ -178,7 +178,6 @@ std::uint64_t StreamApplier::queued_bytes() const {
 }
 
 bool StreamApplier::work() {
-    constexpr std::int64_t kSliceUs = 2000;
     if (mode_ == Mode::direct) [[likely]] {
         if (wait_ == StreamWait::none) [[likely]]
             return false;
@@ -195,7 +194,7 @@ bool StreamApplier::work() {
         return true;
     }
     const std::int64_t until_us =
-        deps_.clock.steady_us() + std::max(kSliceUs, stream_share_us(deps_.stats.loop.clients_us));
+        deps_.clock.steady_us() + std::max(slices::kQueuedStreamUs, stream_share_us(deps_.stats.loop.clients_us));
     while (!queue_.empty()) {
         if (is_still_delayed() || must_first_wait()) return false;
         apply_first();

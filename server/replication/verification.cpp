@@ -126,7 +126,7 @@ struct Verification::Parts final : repl::verify::Coordinator::Host, repl::verify
     DatasetScanner replica_scanner{deps};
     repl::verify::Coordinator coordinator{*this, primary_scanner, deps.run_id, deps.clock};
     repl::verify::Responder responder{*this, replica_scanner, deps.run_id};
-    SlicePacer pacer{deps.clock, deps.settings.debug.slice_delay_us};
+    SlicePacer pacer{deps.clock, deps.keyspace.background_time, deps.settings.debug.slice_delay_us};
 };
 
 Verification::Verification(const ReplicationDependencies& deps)

@@ -24,7 +24,6 @@ namespace {
 
 // Deleting this many keys takes about as long as a slice.
 constexpr std::size_t kMaxKeysFlushedAtOnce = 1024;
-constexpr std::int64_t kSweepSliceUs = 500;
 constexpr std::int64_t kSweepRetryUs = 1000;
 // A readmitted request normally comes in the next iteration. If it is refused, it never does.
 constexpr int kMaxSweepIdleIterations = 16;
@@ -182,7 +181,8 @@ bool PartialFlushes::run_slice() {
     server_.dispatcher.drain_effects();
     for (auto& [db, job] : jobs_) job.sweep->observe();
 
-    const std::int64_t end_us = delay_us != 0 ? started_us : started_us + kSweepSliceUs;
+    const std::int64_t end_us =
+        delay_us != 0 ? started_us : started_us + server_.keyspace.background_time.grant(slices::kPartialFlushUs);
     for (auto& [db, job] : jobs_) {
         for (auto progress = FlushSweep::Progress::working; job.is_running && progress != FlushSweep::Progress::done;) {
             {

@@ -38,7 +38,7 @@ PrecomputationJob::~PrecomputationJob() {
     if (computation_) static_cast<void>(release());
 }
 
-void PrecomputationJob::run_slice(SlicePacer& pacer, std::int64_t slice_us) {
+void PrecomputationJob::run_slice(SlicePacer& pacer, std::int64_t wanted_us, std::int64_t guaranteed_us) {
     const auto step = [this] {
         const std::uint64_t started = CycleClock::ticks();
         if (!std::exchange(has_started_, true)) steps_ = computation_->compute();
@@ -47,7 +47,7 @@ void PrecomputationJob::run_slice(SlicePacer& pacer, std::int64_t slice_us) {
         return has_more;
     };
     const std::int64_t idle_before = idle_balance_of_loop();
-    if (!memory_.measure([&] { return pacer.run(step, slice_us); })) state_ = State::done;
+    if (!memory_.measure([&] { return pacer.run(step, wanted_us, guaranteed_us); })) state_ = State::done;
     if (state_ == State::done) share_.reset();
     memory_.add(idle_before - idle_balance_of_loop());
     views_.retained_bytes -= std::exchange(held_bytes_, memory_.bytes());

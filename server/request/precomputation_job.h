@@ -35,7 +35,7 @@ class PrecomputationJob {
     PrecomputationJob& operator=(const PrecomputationJob&) = delete;
 
     [[nodiscard]] State state() const { return state_; }
-    void run_slice(SlicePacer& pacer, std::int64_t slice_us);
+    void run_slice(SlicePacer& pacer, std::int64_t wanted_us, std::int64_t guaranteed_us);
     // Whether it is for this request, and `find` returns the values that it reads.
     [[nodiscard]] bool is_for(const Context& cx, KeyReader find) const;
     // For a client's job, before each slice. False: it waits for memory, or has given up, and its request must fail.

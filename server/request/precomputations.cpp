@@ -13,9 +13,6 @@ namespace keel {
 
 namespace {
 
-// Longer than the slices of a reply, because writers of the inputs wait for the whole job.
-constexpr std::int64_t kJobSliceUs = 250;
-constexpr std::int64_t kMaxClientSliceUs = 10'000;
 // A readmitted request normally comes in the next iteration. If it is refused, it never does.
 constexpr int kMaxIdleIterations = 16;
 // For a request that has to wait for something else.
@@ -39,8 +36,9 @@ std::uint64_t estimated_ns(const Precomputation& computation, const Precomputati
 
 }  // namespace
 
-Precomputations::Slot::Slot(const Server& server)
-    : pacer(server.clock, server.settings.debug.slice_delay_us, kJobSliceUs) {}
+Precomputations::Slot::Slot(Server& server)
+    : pacer(server.clock, server.keyspace.background_time, server.settings.debug.slice_delay_us,
+            slices::kPrecomputationUs) {}
 
 bool Precomputations::Slot::is_running() const { return job && job->state() == PrecomputationJob::State::running; }
 
@@ -124,7 +122,7 @@ Result<Ran> Precomputations::admit(Session& session, const Call& call) {
     // A command that is short beside the other work of an iteration is not worth a place in the queue.
     const bool is_behind_job = client_.is_running();
     const auto min_ns =
-        static_cast<std::uint64_t>(is_behind_job ? 1000 * std::min(2 * load_us(), kMaxClientSliceUs) : 0);
+        static_cast<std::uint64_t>(is_behind_job ? 1000 * std::min(2 * load_us(), slices::kMaxPrecomputationUs) : 0);
     auto computation = plan(session, cx, inputs, min_ns);
     if (!computation) return Ran::done;
     SliceLane& lane = server_.sliced_replies.use_value_lane();
@@ -202,23 +200,22 @@ void Precomputations::run_slices() {
             clear(client_);
         }
     }
-    const bool is_first = slices_ended_us_ == kNeverUs;
-    gaps_us_ = {is_first ? 0 : gaps_us_[1], is_first ? 0 : server_.clock.steady_us() - slices_ended_us_};
-    if (client_.session != nullptr) advance(client_, std::min(load_us(), kMaxClientSliceUs));
+    if (client_.session != nullptr) advance(client_, std::min(load_us(), slices::kMaxPrecomputationUs));
     if (stream_.session != nullptr) {
         server_.sliced_replies.use_value_lane().prolong_pause();
         advance(stream_, std::max(stream_share_us(load_us()), stream_time_left_us()));
     }
-    const bool is_delayed = server_.settings.debug.slice_delay_us != 0;
-    slices_ended_us_ =
-        next_slice_us() <= server_.clock.steady_us() && !is_delayed ? server_.clock.steady_us() : kNeverUs;
 }
+
+std::int64_t Precomputations::load_us() const { return server_.keyspace.background_time.load_us(); }
 
 void Precomputations::advance(Slot& slot, std::int64_t slice_us) {
     const auto has_memory = [&] {
         return &slot == &stream_ || slot.job->admit_slice(server_.sliced_replies.budget(), slot.session_id);
     };
-    if (slot.is_running() && has_memory()) slot.job->run_slice(slot.pacer, slice_us);
+    const bool is_of_stream = &slot == &stream_;  // which must keep up with the primary
+    if (slot.is_running() && has_memory())
+        slot.job->run_slice(slot.pacer, is_of_stream ? 0 : slice_us, is_of_stream ? slice_us : 0);
     if (slot.is_running()) return;
     resume_request(slot);
     if (slot.job && slot.job->state() == PrecomputationJob::State::spoiled) return clear(slot);
@@ -253,7 +250,6 @@ void Precomputations::clear(Slot& slot) {
     slot.session = nullptr;
     slot.idle_iterations = 0;
     slot.expires_us = kNeverUs;
-    if (client_.session == nullptr && stream_.session == nullptr) slices_ended_us_ = kNeverUs;
 }
 
 std::int64_t Precomputations::next_slice_us() const {

@@ -20,7 +20,6 @@
 #pragma once
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <memory>
 
@@ -69,7 +68,7 @@ class Precomputations final : public PrecomputedResults {
     static constexpr std::uint8_t kMaxAttempts = 3;
 
     struct Slot {
-        explicit Slot(const Server& server);
+        explicit Slot(Server& server);
 
         const Session* session = nullptr;  // only compared: a client may have gone. Null: the slot is empty
         std::uint64_t session_id = 0;
@@ -95,8 +94,7 @@ class Precomputations final : public PrecomputedResults {
     void invite(std::uint64_t session_id);
     [[nodiscard]] std::int64_t stream_time_left_us();
     void run_slices();
-    // The time of other work in an iteration. A single slow one does not count.
-    [[nodiscard]] std::int64_t load_us() const { return std::min(gaps_us_[0], gaps_us_[1]); }
+    [[nodiscard]] std::int64_t load_us() const;
     void advance(Slot& slot, std::int64_t slice_us);
     void resume_request(Slot& slot);
     void release_lane(Slot& slot);
@@ -107,9 +105,7 @@ class Precomputations final : public PrecomputedResults {
     Slot client_;
     Slot stream_;
     KeyList keys_;
-    std::array<std::int64_t, 2> gaps_us_{};    // between the latest slices
-    std::int64_t slices_ended_us_ = kNeverUs;  // kNeverUs: the event loop may have slept since
-    std::int64_t stream_until_us_ = 0;         // 0: the stream has not used its share of this iteration
+    std::int64_t stream_until_us_ = 0;  // 0: the stream has not used its share of this iteration
 };
 
 }  // namespace keel

@@ -18,8 +18,6 @@ namespace keel {
 
 namespace {
 constexpr ErrorText kDemotedDuringRead{"TRYAGAIN This server became a replica during the read"};
-// Long enough for most commands to end in it, which saves their suspension.
-constexpr std::int64_t kFirstSliceUs = 200;
 constexpr std::int64_t kWaitingPollUs = 1000;
 
 bool is_voting_replica(const Server& server) {
@@ -29,8 +27,8 @@ bool is_voting_replica(const Server& server) {
 
 SlicedReplies::SlicedReplies(Server& server)
     : server_(server),
-      pacer_(server.clock, server.settings.debug.slice_delay_us),
-      interleaved_pacer_(server.clock, server.settings.debug.slice_delay_us),
+      pacer_(server.clock, server.keyspace.background_time, server.settings.debug.slice_delay_us),
+      interleaved_pacer_(server.clock, server.keyspace.background_time, server.settings.debug.slice_delay_us),
       workers_(std::make_unique<Workers>([&server] { server.poller.post([] {}); })),
       budget_(std::make_unique<ReadBudget>(
           server.keyspace, server.lazy_free, server.settings.memory, server.clock, [&server] {
@@ -61,7 +59,8 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
     }
     job->is_on_voter = is_voting_replica(server_);
     job->begin(cx.db(), entry, start);
-    SlicePacer first_slice{server_.clock, server_.settings.debug.slice_delay_us, kFirstSliceUs};
+    BackgroundTime of_client;  // the first slice is the command's own time
+    SlicePacer first_slice{server_.clock, of_client, server_.settings.debug.slice_delay_us, slices::kFirstOfCommandUs};
     if (!job->run_slice(first_slice)) {
         job->write_reply(cx.reply());
         return {};
@@ -77,7 +76,7 @@ Status SlicedReplies::reply(Context& cx, ReplyKind kind, const Entry* entry,
 Status SlicedReplies::interleave(Context& cx, absl::FunctionRef<Steps(SlicedOutput&)> start) {
     auto job = std::make_unique<Job>(session_of(cx), ReplyKind::whole, cx.keyspace.views, nullptr);
     job->begin(cx.db(), nullptr, start);
-    bool has_more = job->run_steps(server_.settings.debug.slice_delay_us == 0 ? kFirstSliceUs : 0);
+    bool has_more = job->run_steps(server_.settings.debug.slice_delay_us == 0 ? slices::kFirstOfCommandUs : 0);
     // At once, or a burst of commands would hold what each has allocated in its first slice.
     if (has_more && admit_turn(*job) && job->share->is_queued()) has_more = job->run_steps();
     if (!has_more) {

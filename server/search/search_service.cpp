@@ -36,7 +36,7 @@ SearchService::SearchService(Dependencies deps)
       shared_(std::make_unique<search::SharedDefinitions>(deps_.keyspace)),
       saved_(std::make_unique<search::SavedDefinitions>(deps_.keyspace)),
       module_data_(std::make_unique<search::ModuleData>(deps_.keyspace)),
-      pacer_(deps_.clock, deps_.settings.debug.slice_delay_us) {
+      pacer_(deps_.clock, deps_.keyspace.background_time, deps_.settings.debug.slice_delay_us) {
     set_enabled(false);
     catalog_->on_create = [this] { set_enabled(true); };
     catalog_->on_backlog = [this] { pace_writers(); };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/site_links.h"
 
+#include "protocol/base/background_time.h"
 #include "protocol/base/single_line.h"
 #include "server/core/scheduler.h"
 #include "server/storage/append_log.h"
@@ -44,8 +45,7 @@ void SiteLinks::receive(SharedData& data, std::int64_t end_us) {
 }
 
 bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill) {
-    constexpr std::int64_t kSliceUs = 500;
-    const std::int64_t end_us = deps_.clock.steady_us() + kSliceUs;
+    const std::int64_t end_us = deps_.clock.steady_us() + slices::kSiteSendingUs;
     bool has_output = durable_.update(site_, now_us);
     outbound_.remove_if([](const OutboundLink& link) { return link.session() == nullptr; });
     for (OutboundLink& link : outbound_) {

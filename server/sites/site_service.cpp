@@ -132,11 +132,9 @@ std::int64_t SiteService::next_work_us(std::int64_t now_us) const {
 
 bool SiteService::work_on_site() {
     constexpr std::int64_t kConfigureIntervalUs = 100'000;
-    constexpr std::int64_t kMinSliceUs = 500;
-    constexpr std::int64_t kMaxSliceUs = 2000;
     const std::int64_t now_us = deps_.clock.steady_us();
     // At least as long as the clients took, so that their load cannot leave the other sites' writes behind.
-    const std::int64_t slice_us = std::clamp(now_us - slice_end_us_, kMinSliceUs, kMaxSliceUs);
+    const std::int64_t slice_us = std::clamp(now_us - slice_end_us_, slices::kMinSiteMergeUs, slices::kMaxSiteMergeUs);
     slice_end_us_ = now_us + slice_us / 2;
     while (site_->has_garbage() && deps_.clock.steady_us() < slice_end_us_) site_->collect_garbage();
     slice_end_us_ = now_us + slice_us;

@@ -36,12 +36,12 @@ bool SiteTasks::has_join() const {
 }
 
 void SiteTasks::work() {
-    constexpr std::int64_t kSliceUs = 500;
     constexpr std::int64_t kPollUs = 1000;
     next_work_us_ = deps_.clock.steady_us() + kPollUs;
     for (auto job = jobs_.begin(); job != jobs_.end();) {
         running_ = &*job;
-        const Result<Progress> outcome = run_slice(*job, kSliceUs / std::ssize(jobs_));
+        const Result<Progress> outcome =
+            run_slice(*job, deps_.keyspace.background_time.grant(slices::kSiteTasksUs / std::ssize(jobs_)));
         running_ = nullptr;
         if (outcome && *outcome != Progress::done) {
             if (*outcome == Progress::continues) next_work_us_ = 0;

@@ -7,8 +7,7 @@
 namespace keel::tier {
 
 namespace {
-constexpr std::int64_t kNamespaceCoolingUs = 200;
-constexpr std::int64_t kNamespacePauseUs = 100 * kNamespaceCoolingUs;
+constexpr std::int64_t kNamespacePauseUs = 100 * slices::kCoolingUs;
 constexpr std::uint64_t kNamespaceBatchBytes = std::uint64_t{1} << 20U;
 // More than the server's limit keeps pending, which must not starve a namespace.
 constexpr std::int64_t kNamespaceMaxPendingBytes = std::int64_t{32} << 20U;
@@ -81,7 +80,7 @@ void NamespaceCooling::check_progress(bool is_awaited) {
 }
 
 void NamespaceCooling::cool_slice() {
-    const std::int64_t end_us = clock_.steady_us() + kNamespaceCoolingUs;
+    const std::int64_t end_us = clock_.steady_us() + tier_->grant_slice();
     if (pass_.segment == 0) least_bytes_ = space_.bytes();
     const std::int64_t wanted_bytes = batch_left_bytes_;
     do batch_left_bytes_ -= tier_->cool_namespace(space_, pass_, batch_left_bytes_);

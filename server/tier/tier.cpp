@@ -19,7 +19,6 @@
 namespace keel {
 
 namespace {
-constexpr std::int64_t kCoolingSliceUs = 200;
 
 std::int64_t signed_bytes(std::uint64_t bytes) {
     return static_cast<std::int64_t>(std::min(bytes, std::uint64_t{1} << 60));
@@ -229,6 +228,10 @@ cold::DiskEviction Tier::disk_eviction() const {
     return takes_values || entries_fill_memory ? cold::DiskEviction::by_policy : cold::DiskEviction::in_proportion;
 }
 
+std::int64_t Tier::grant_slice() {
+    return is_blocking_ ? slices::kCoolingUs : shared_.keyspace.background_time.grant(slices::kCoolingUs);
+}
+
 bool Tier::work() {
     if (has_loaded_ && !deps_.loading.active()) [[unlikely]]
         finish_loading();
@@ -270,7 +273,7 @@ void Tier::advance_jobs() {
     }
     has_progressed_ = large_loads_.work() || has_progressed_;
     if (has_cooling_steps()) {
-        const std::int64_t end_us = shared_.clock.steady_us() + kCoolingSliceUs;
+        const std::int64_t end_us = shared_.clock.steady_us() + grant_slice();
         do cooler_.large().step();
         while (cooler_.large().has_steps() && shared_.clock.steady_us() < end_us);
     }
@@ -284,7 +287,7 @@ void Tier::advance_jobs() {
 // The further memory is above the target, the less choosy the walk is.
 void Tier::cool_slice(const tier::Pressure& before) {
     constexpr double kMinShare = 0.25;
-    constexpr std::int64_t kSearchPauseUs = 50 * kCoolingSliceUs;
+    constexpr std::int64_t kSearchPauseUs = 50 * slices::kCoolingUs;
     const std::int64_t started_us = shared_.clock.steady_us();
     const bool was_exhausted = walk_.is_exhausted();
     if (was_exhausted && started_us < next_search_us_) return;
@@ -294,8 +297,12 @@ void Tier::cool_slice(const tier::Pressure& before) {
     const std::uint64_t enough_bytes = pending_bytes() + static_cast<std::uint64_t>(before.wanted_bytes());
     const auto wants_more = [&] { return pending_bytes() < enough_bytes; };
     const std::uint64_t passes = walk_.passes();
-    do walk_.step(share, [&] { return wants_more() && shared_.clock.steady_us() - started_us < 2 * kCoolingSliceUs; });
-    while (wants_more() && walk_.passes() == passes && shared_.clock.steady_us() - started_us < kCoolingSliceUs);
+    const std::int64_t slice_us = grant_slice();
+    do
+        walk_.step(share, [&] {
+            return wants_more() && shared_.clock.steady_us() - started_us < slice_us + slices::kCoolingUs;
+        });
+    while (wants_more() && walk_.passes() == passes && shared_.clock.steady_us() - started_us < slice_us);
     is_cooling_ = wants_more() && !walk_.is_exhausted();
     next_search_us_ = started_us + kSearchPauseUs;
     if (!was_exhausted) used_when_exhausted_ = before.used_bytes;
@@ -361,11 +368,13 @@ void Tier::make_room(std::int64_t margin_bytes) {
     has_unnamed_keys_ = true;
     if (!is_on()) return;
     spare_written_value();
+    is_blocking_ = true;
     for (cool();; cool()) {
         const tier::Pressure now = pressure();
         if (now.used_bytes + margin_bytes <= now.max_bytes || !now.is_making_room()) break;
         if ((now.is_exhausted || !now.should_start()) && !wait_for_a_job()) break;
     }
+    is_blocking_ = false;
     shared_.spared_value = nullptr;
     spared_bytes_ = 0;
 }

@@ -63,6 +63,8 @@ class Tier final : public cold::Store, public Service {
     [[nodiscard]] Intake intake() const;
     [[nodiscard]] tier::CoolingAllowance& allowance(const Namespace& space) { return shared_.allowances[&space]; }
     [[nodiscard]] std::uint64_t load_steps() const { return shared_.load_steps; }
+    // The length of a slice of cooling.
+    [[nodiscard]] std::int64_t grant_slice();
     // See VictimWalk.
     [[nodiscard]] std::int64_t cool_namespace(const Namespace& space, tier::NamespacePass& pass,
                                               std::int64_t wanted_bytes) {
@@ -146,6 +148,7 @@ class Tier final : public cold::Store, public Service {
     int written_db_ = 0;
     std::string written_key_;
     std::int64_t spared_bytes_ = 0;
+    bool is_blocking_ = false;  // in make_room()
     bool is_cooling_ = false;
     bool is_applying_ = false;  // a command of the primary or the AOF, which must not fail
     bool was_writing_overdue_ = false;

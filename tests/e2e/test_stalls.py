@@ -333,6 +333,38 @@ def test_a_slice_without_end_fails_the_check(task):
         check_slices(task, step_us=0)
 
 
+# ---- All at once
+
+def test_tasks_share_one_budget(start, library):
+    """Each task reads the clock after each step, so the readings of an iteration measure its length."""
+    step_us, budget_us = 25, 600
+    with contextlib.ExitStack() as cleanup:
+        servers = Servers(start, library, cleanup)
+        server = servers.stepped(FORKLESS)
+        repeat(server, 3 * KEYS, "HSET", "doc:#", "n", "#")
+        for key in "ab":
+            repeat(server, 5 * KEYS, "ZADD", key, "#", key + "#")
+        assert call(server, "DEBUG", "SET-ACTIVE-EXPIRE", 0) == "OK"
+        repeat(server, 3 * KEYS, "SET", "short:#", 1, "PX", 1)
+        readers = [servers.client(server) for _ in range(2)]
+        loop, = server.surroundings
+        with loop.stepping(step_us) as step:
+            readers[0].send("ZUNIONSTORE", "union", 2, "a", "b")
+            readers[1].send("KEYS", "none*")
+            for words in ("FT.CREATE index PREFIX 1 doc: SCHEMA n NUMERIC", "BGSAVE", "NAMESPACE ADD docs doc: ordered yes",
+                          "DEBUG SET-ACTIVE-EXPIRE 1"):
+                assert not isinstance(step(*words.split()), Error)
+            first = len(loop.clock_readings)
+            for _ in range(50):
+                step("PING")
+            readings = sorted(loop.clock_readings[first:])
+            assert info_of(step, "persistence")["rdb_bgsave_in_progress"] == "1"
+            assert info_of(step, "clients")["blocked_clients"] == "2"
+            assert 0 < int(info_of(step, "stats")["expired_keys"]) < 3 * KEYS
+    loop_readings = 45  # those of the loop, and the first and last one of each task
+    assert readings[len(readings) * 9 // 10] <= budget_us // step_us + loop_readings
+
+
 # ---- Lazy freeing, which is not sliced: another thread does all of it
 
 REMOVALS = ["UNLINK large", "DEL large", "SET large 1", "RENAME small large", "PEXPIRE large 1", "FLUSHDB", "FLUSHALL",
