@@ -15,7 +15,6 @@
 #include "protocol/resp/errors.h"
 #include "server/acl/replication_access.h"
 #include "server/metrics/stats.h"
-#include "server/core/shares.h"
 #include "server/session/call.h"
 #include "server/session/client_info.h"
 #include "server/session/sessions.h"
@@ -48,7 +47,7 @@ void end_session(const Access& access, Session& session, bool after_reply) {
     if (session.authenticated) session.revoked_user = session.rights;
     session.rights = access.users.default_user();
     session.authenticated = false;
-    access.clients.shares().assign(session);
+    access.clients.assign_share(session);
     access.clients.close(session, after_reply);
 }
 
@@ -255,7 +254,7 @@ bool welcome(const Access& access, Session& session, const std::vector<std::stri
         auto user = access.users.find(name);
         if (user == nullptr || !user->enabled()) continue;
         log_verbose("TLS: the client at {} is user '{}' by its certificate", session.peer_address, user_data(name));
-        if (!access.clients.shares().admit_connection(name, &session)) {
+        if (!access.clients.admits_connection_of(name, session)) {
             session.reply.error(errors::kTooManyClients);
             access.clients.close(session, /*politely=*/true);
             return false;
@@ -263,7 +262,7 @@ bool welcome(const Access& access, Session& session, const std::vector<std::stri
         session.rights = std::move(user);
         session.is_eventual = false;
         session.authenticated = session.known = true;
-        access.clients.shares().assign(session);
+        access.clients.assign_share(session);
         return true;
     }
     ++counter(access.stats, Denied::certificate);

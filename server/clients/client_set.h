@@ -103,6 +103,10 @@ class ClientSet final : public Sessions {
     void wake(Session& session) override;
     void wake_all(Parked why) override;
     [[nodiscard]] Shares& shares() override { return shares_; }
+    void assign_share(Session& session) override { shares().assign(session); }
+    [[nodiscard]] bool admits_connection_of(const std::string& user, const Session& session) override {
+        return shares().admit_connection(user, &session);
+    }
     [[nodiscard]] const Shares& shares() const { return shares_; }
 
     // ---- Limits: see client_limits.h ----

@@ -6,6 +6,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <string>
 
 #include "protocol/base/result.h"
 #include "server/session/session.h"
@@ -37,6 +38,9 @@ class Sessions {
     virtual void wake_all(Parked why) = 0;
     // What each user takes of the server. Tell it when the user of a session changes.
     [[nodiscard]] virtual Shares& shares() = 0;
+    // Shares::assign() and Shares::admit_connection(), for the layers below server/core.
+    virtual void assign_share(Session& session) = 0;
+    [[nodiscard]] virtual bool admits_connection_of(const std::string& user, const Session& session) = 0;
 
   protected:
     ~Sessions() = default;

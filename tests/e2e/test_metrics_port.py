@@ -155,6 +155,7 @@ def test_tables_show_only_what_the_acl_permits(start):
             tables = api(server, "tables", headers=basic(user, "pw"))
             return tables if all(table["rows"] for table in tables.values()) else None
         everything = wait_for(lambda: (tables := tables_of("default")) and len(tables["hot_keys"]["rows"]) == 4 and tables)
+        assert "default" in str(everything.pop("users"))
         assert set(everything) == {"slowlog", "slow_requests", "hot_keys", "big_keys", "prefixes"}
         assert all("secret:" in str(table) for table in everything.values())
         restricted = wait_for(lambda: tables_of("app"))

@@ -63,6 +63,10 @@ class SharedClients final : public Sessions {
     void wake(Session& session) override { session.parked = Parked::no; }
     void wake_all(Parked /*why*/) override {}
     [[nodiscard]] Shares& shares() override { return shares_; }
+    void assign_share(Session& session) override { shares().assign(session); }
+    bool admits_connection_of(const std::string& user, const Session& session) override {
+        return shares().admit_connection(user, &session);
+    }
 
   private:
     test::AclFixture acl_;
