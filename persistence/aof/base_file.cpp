@@ -7,6 +7,7 @@
 #include <string>
 
 #include "persistence/aof/rewrite.h"
+#include "persistence/rdb/command_writer.h"
 #include "persistence/rdb/dump.h"
 #include "persistence/rdb/snapshot_file.h"
 #include "protocol/base/number.h"
@@ -40,6 +41,20 @@ bool follows_own_rewrite(FileSystem& files, const std::string& directory, const 
     }
     return false;
 }
+
+struct RestorePayload final : rdb::ByteSink {
+    explicit RestorePayload(std::uint64_t max) : max_bytes(max) {}
+
+    Status write(Bytes more) override {
+        if (bytes.size() + more.size() > max_bytes)
+            return Error{fmt::format("{}. Set aof-use-rdb-preamble to yes", rdb::argument_too_large(max_bytes).text())};
+        bytes += more;
+        return {};
+    }
+
+    const std::uint64_t max_bytes;
+    std::string bytes;
+};
 
 Status write_part_value(BaseWriter& out, const PartField& field, Bytes value) {
     const auto write = [&out](std::span<const Bytes> arguments) {
@@ -83,12 +98,18 @@ Status write_base(AppendFile& file, rdb::SnapshotStream& stream, const Aof& sett
     KEEL_TRY(write_part_fields(out, stream.plan()));
     stream.stepped_sink = [&out](Bytes name, Bytes value) { return write_part_value(out, {.name = name}, value); };
     int selected = -1;
-    KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) {
+    RestorePayload payload{stream.plan().max_argument_bytes / 4 * 3};  // BaseWriter makes a further copy
+    KEEL_TRY(stream.each_key([&](const rdb::SavedKey& key, rdb::SnapshotStream::SaveValue save_value) -> Status {
         if (key.header.db != selected) write({"SELECT", integer_text(selected = key.header.db)});
-        rdb::Writer payload{{.squeeze = stream.plan().options.squeeze, .checksum = true}};
-        rdb::write_payload(payload, key.header.tag, key.header.version, save_value);
+        payload.bytes.clear();
+        rdb::Writer writer{
+            {.squeeze = stream.plan().options.squeeze, .checksum = true, .max_squeezed_bytes = payload.max_bytes},
+            payload};
+        rdb::write_payload(writer, key.header.tag, key.header.version, save_value);
+        writer.flush();
+        KEEL_TRY(writer.status());
         const UnixMs deadline = key.header.deadline != kNoDeadline ? key.header.deadline : 0;
-        write({"RESTORE", key.name, integer_text(deadline), payload.bytes(), "REPLACE", "ABSTTL"});
+        write({"RESTORE", key.name, integer_text(deadline), payload.bytes, "REPLACE", "ABSTTL"});
         return out.status();
     }));
     return out.finish();

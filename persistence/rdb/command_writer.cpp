@@ -22,7 +22,8 @@ namespace {
 // Collects the arguments of a variadic command, and whole commands into chunks.
 class CommandBatch {
   public:
-    explicit CommandBatch(CommandSink& sink) : sink_(sink) {}
+    CommandBatch(CommandSink& sink, std::uint64_t max_argument_bytes)
+        : sink_(sink), max_argument_bytes_(max_argument_bytes) {}
 
     // `key` may be null. Both must stay valid until the next begin() or flush().
     void begin(Bytes command, const Bytes* key) {
@@ -31,8 +32,12 @@ class CommandBatch {
         key_ = key;
     }
     [[nodiscard]] bool continues(Bytes command) const { return command_ == command; }
-    void expect_argument(std::size_t bytes) {
-        if (bytes > kChunkBytes) sink_.expect_argument(bytes);
+    // False: it does not fit, and the batch has failed.
+    [[nodiscard]] bool expect_argument(std::size_t bytes) {
+        if (bytes <= kChunkBytes) return true;
+        if (bytes > max_argument_bytes_ && status_) status_ = argument_too_large(max_argument_bytes_);
+        if (status_) sink_.expect_argument(bytes);
+        return status_.has_value();
     }
     void add(Bytes argument) {
         append_bulk(arguments_, argument);
@@ -82,6 +87,7 @@ class CommandBatch {
     }
 
     CommandSink& sink_;
+    const std::uint64_t max_argument_bytes_;
     Status status_;
     Bytes command_;
     const Bytes* key_ = nullptr;
@@ -114,7 +120,7 @@ class ElementSaver final : public Saver {
     // The number of elements, and then the container of a list node or the TTL of a field.
     void length(std::uint64_t value) override { last_length_ = value; }
     void string(Bytes text) override {
-        out_.expect_argument(text.size());
+        if (!out_.expect_argument(text.size())) return;
         switch (tag_) {
             case RdbTag::string: return add_string(text);
             case RdbTag::list_quicklist2: return add_list_node(text);
@@ -125,7 +131,7 @@ class ElementSaver final : public Saver {
     }
     void integer_string(std::int64_t integer) override { string(integer_text(integer)); }
     void squeezed_string(Bytes lzf, std::size_t bytes) override {
-        out_.expect_argument(bytes);
+        if (!out_.expect_argument(bytes)) return;
         std::string text(bytes, '\0');
         KEEL_CHECK(lzf_unfold(lzf, text.data(), bytes, bytes));
         string(text);
@@ -198,7 +204,7 @@ class ArraySaver final : public Saver {
         index_ = std::exchange(last_length_, value);
     }
     void string(Bytes text) override {
-        out_.expect_argument(text.size());
+        if (!out_.expect_argument(text.size())) return;
         out_.add(std::to_string(index_));
         out_.add(text);
         out_.end_element();
@@ -230,7 +236,7 @@ std::string payload_of(const SavedKey::Header& header, SnapshotStream::SaveValue
     struct GrowingPayload final : ByteSink {
         explicit GrowingPayload(CommandBatch& batch) : out(batch) {}
         Status write(Bytes more) override {
-            out.expect_argument(bytes.size() + more.size());
+            if (!out.expect_argument(bytes.size() + more.size())) return out.status();
             bytes += more;
             return {};
         }
@@ -256,12 +262,16 @@ std::string module_type_of(Bytes payload) {
 
 }  // namespace
 
+Error argument_too_large(std::uint64_t max_bytes) {
+    return Error{fmt::format("a value exceeds the {} bytes that can be copied within memory-limit", max_bytes)};
+}
+
 Status write_commands(SnapshotStream& stream, CommandSink& sink) {
-    CommandBatch out{sink};
+    CommandBatch out{sink, stream.plan().max_argument_bytes};
     int db = -1;
     std::uint16_t slot = 0;
     std::string name;
-    KEEL_TRY(stream.each_key([&](const SavedKey& key, SnapshotStream::SaveValue save_value) {
+    KEEL_TRY(stream.each_key([&](const SavedKey& key, SnapshotStream::SaveValue save_value) -> Status {
         const SavedKey::Header header = key.header;
         if (header.db != db) out.write({"SELECT", integer_text(db = header.db)});
         name = key.name;  // the key's view ends when the value is read
@@ -275,6 +285,7 @@ Status write_commands(SnapshotStream& stream, CommandSink& sink) {
             save_value(saver);
         } else if (command.empty()) {
             const std::string payload = payload_of(header, save_value, out);
+            KEEL_TRY(out.status());
             if (header.tag == RdbTag::module) sink.expect_module_type(module_type_of(payload));
             out.write({"RESTORE", own_name, integer_text(has_ttl ? header.deadline : 0), payload, "ABSTTL"});
         } else {

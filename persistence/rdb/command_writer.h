@@ -27,6 +27,9 @@ class CommandSink {
     ~CommandSink() = default;
 };
 
+// The error for a value above SnapshotPlan::max_argument_bytes.
+[[nodiscard]] Error argument_too_large(std::uint64_t max_bytes);
+
 // The plan must have SnapshotContent::as_payloads.
 Status write_commands(SnapshotStream& stream, CommandSink& sink);
 

@@ -13,6 +13,7 @@
 #include "datatypes/core/newest_part.h"
 #include "datatypes/keyspace/namespace.h"
 #include "persistence/rdb/cold_keys.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 
@@ -148,6 +149,9 @@ SnapshotPlan plan_snapshot(const SnapshotContent& content) {
                       .options = {.squeeze = settings.compression, .checksum = settings.checksum},
                       .key_delay_us = settings.key_save_delay_us,
                       .has_stepped_fields = includes_field(content, FieldKind::stepped)};
+    // An argument grows in a buffer, and is then copied into its command. A brief shortage does not count.
+    constexpr std::uint64_t kArgumentCopies = 3;
+    plan.max_argument_bytes = std::max(allocatable_bytes(), content.keyspace.pool.size_bytes / 2) / kArgumentCopies;
     if (!content.as_payloads) plan.dialect = dialect_for(form, content.keyspace);
     add_part_fields(content, plan);
     for (int i = 0; i < content.keyspace.count() && !content.without_keys; ++i) {

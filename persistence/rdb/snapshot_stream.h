@@ -59,6 +59,8 @@ struct SnapshotPlan {
     Writer::Options options;
     std::int32_t key_delay_us;  // rdb-key-save-delay
     bool has_stepped_fields;    // whether the stream asks the parts for them
+    // The largest payload or element that fits in `memory-limit` as the argument of a command.
+    std::uint64_t max_argument_bytes = UINT64_MAX;
 
     // How long to sleep after this many keys.
     [[nodiscard]] std::int64_t delay_after_us(std::uint64_t keys) const;
