@@ -42,6 +42,14 @@ bool is_published(Bytes packet) {
     return kind == cluster::Kind::publish || kind == cluster::Kind::publish_shard;
 }
 
+// Only a Pub/Sub message can be dropped. Its buffer grows by doubling, and it is then copied for the subscribers.
+bool fits_in_memory(Bytes start, std::size_t length) {
+    constexpr std::size_t kCopies = 3;
+    constexpr std::size_t kHeaderBytes = 16;
+    if (start.size() < kHeaderBytes || !is_published(start) || length <= PoolRoom::kMinRequestBytes) return true;
+    return kCopies * length - 2 * start.size() <= allocatable_bytes();
+}
+
 }  // namespace
 
 BusLinks::BusLinks(const ClusterDependencies& deps, Owner& owner) : deps_(deps), owner_(owner) {}
@@ -205,7 +213,7 @@ void BusLinks::handle_events(LinkId id, Link& link) {
 void BusLinks::answer_pings() {
     if (ready_.empty()) return;
     for (const auto& [id, link] : links_) {
-        if (link->socket->unsent() > kUnknownNodeBytes) continue;
+        if (link->socket->unsent() > kUnknownNodeBytes || link->skipped_bytes != 0) continue;
         std::size_t at = 0;
         std::size_t taken = 0;  // leading PINGs and PONGs, which later ones supersede
         const Bytes received = link->socket->received();
@@ -226,9 +234,10 @@ void BusLinks::answer_pings() {
 
 // False: close the link.
 bool BusLinks::read(LinkId id, Link& link) {
-    std::size_t taken = 0;
     link.answered_bytes = 0;
     const Bytes received = link.socket->received();
+    std::size_t taken = std::min(link.skipped_bytes, received.size());
+    link.skipped_bytes -= taken;
     bool has_partial_packet = false;
     while (taken < received.size()) {
         const Bytes rest = received.substr(taken);
@@ -239,7 +248,15 @@ bool BusLinks::read(LinkId id, Link& link) {
             const std::uint64_t most =
                 owner_.is_known(id) ? deps_.settings.clients.max_bulk_bytes + kUnknownNodeBytes : kUnknownNodeBytes;
             if (*length > most) return false;
-            has_partial_packet = true;
+            has_partial_packet = fits_in_memory(rest, *length);
+            if (has_partial_packet) break;
+            if (dropped_++ == 0)
+                log_warning(
+                    "Dropping a Pub/Sub message of {} bytes from another cluster node: it does not fit in "
+                    "`memory-limit`",
+                    *length);
+            link.skipped_bytes = *length - rest.size();
+            taken = received.size();
             break;
         }
         if (kind_of(rest) == faults.dropped_kind) [[unlikely]] {

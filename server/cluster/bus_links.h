@@ -93,6 +93,7 @@ class BusLinks final : private ConnectionSink {
         std::size_t data_bytes = 0;      // that the socket does not have yet
         std::size_t fed_bytes = 0;       // of the first packet
         std::string held_control;        // follows that packet
+        std::size_t skipped_bytes = 0;   // the rest of a packet that is being dropped
         std::size_t answered_bytes = 0;  // received, and looked at by answer_pings()
         std::int64_t created_us = 0;
         bool was_open = false;
