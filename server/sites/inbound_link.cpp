@@ -6,7 +6,9 @@
 #include <set>
 
 #include "protocol/base/log.h"
+#include "protocol/base/memory_use.h"
 #include "replication/sites/compression.h"
+#include "replication/sites/record_memory.h"
 #include "server/core/scheduler.h"
 
 namespace keel::sites {
@@ -36,9 +38,10 @@ void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t 
                     error.substr(error.starts_with(kUnavailableCode) ? kUnavailableCode.size() : 0));
     }
     if (!*reply) return;
-    const std::int64_t stall_s = stall_seconds(declared_bytes(**reply).value_or(0));
+    const std::uint64_t frame_bytes = declared_bytes(**reply).value_or(0);
+    const std::int64_t stall_s = stall_seconds(frame_bytes);
     servers_[index].sent_large_frame = stall_s > 0;
-    if (stall_s > 0 && !stalls_.may_stall(stall_s)) {
+    if (!has_memory(record_memory_bytes(frame_bytes, 0)) || (stall_s > 0 && !stalls_.may_stall(stall_s))) {
         servers_[index].frame = *std::move(reply);
         servers_[index].retry_us = now_us + StallAnnouncer::kRetryUs;
         return;
@@ -79,9 +82,11 @@ void InboundLink::merge_some(Site& site, SharedData& data) {
 Result<Receiver::Step> InboundLink::try_merge(Site& site, SharedData& data) {
     // Even the check of such a record is too slow to repeat every millisecond.
     if (merge_stall_s_ > 0 && !stalls_.may_stall(merge_stall_s_)) return Receiver::Step::waits;
+    if (wanted_bytes_ != 0 && !has_memory(wanted_bytes_)) return Receiver::Step::waits;
     // Local writes can raise the estimate. A new announcement for each increase could delay the merge forever.
     const std::int64_t tolerated_s = 2 * merge_stall_s_;
     std::uint64_t changes = 0;
+    std::uint64_t own_changes = 0;  // without the cells that a clear visits
     std::set<Bytes> cleared_keys;
     const auto prepare = [&](const Record& record, const Change& change) {
         const bool is_prepared = data.prepare(change.key);
@@ -89,6 +94,9 @@ Result<Receiver::Step> InboundLink::try_merge(Site& site, SharedData& data) {
         changes += cells && cleared_keys.insert(change.key).second
                        ? *cells + data.member_count(change.key).value_or(kStallChanges)
                        : 1;
+        // The frame and its compressed form have been allocated.
+        if (!has_memory(record_memory_bytes(record.bytes.size(), ++own_changes) - 2 * record.bytes.size()))
+            return false;
         const std::int64_t seconds = stall_seconds(record.bytes.size(), changes);
         if (seconds <= std::max(merge_stall_s_, tolerated_s)) return is_prepared;
         merge_stall_s_ = seconds;
@@ -115,12 +123,31 @@ bool InboundLink::merge_next(Site& site, SharedData& data) {
     return false;
 }
 
+// While it returns false, wanted_bytes() makes the server evict keys or cool values for the merge.
+bool InboundLink::has_memory(std::uint64_t bytes) {
+    constexpr std::uint64_t kMinCheckedBytes = std::uint64_t{4} << 20;  // SiteService::check_memory() covers less
+    constexpr std::int64_t kReportAfterUs = 5'000'000;
+    if (bytes <= kMinCheckedBytes || bytes <= allocatable_bytes()) {
+        if (bytes >= wanted_bytes_) wanted_bytes_ = 0;
+        return true;
+    }
+    const std::int64_t now_us = deps_.clock.steady_us();
+    if (std::exchange(wanted_bytes_, std::max(wanted_bytes_, bytes)) == 0) wants_since_us_ = now_us;
+    if (now_us - wants_since_us_ >= kReportAfterUs && state_ != LinkState::stopped) {
+        set_state(LinkState::stopped, fmt::format("a merge needs about {} bytes, which are not free within the "
+                                                  "memory-limit of site '{}'. Raise that limit, or delete keys there",
+                                                  wanted_bytes_, deps_.settings.sites.name));
+    }
+    return false;
+}
+
 void InboundLink::fail(std::size_t index, LinkState state, Bytes cause) {
     // Each retry of a large frame stalls both sites.
     const std::int64_t stopped_us = servers_[index].sent_large_frame ? 10'000'000 : 1'000'000;
     const std::int64_t delay_us = state == LinkState::stopped ? stopped_us : 200'000;
     servers_[index] = {nullptr, deps_.clock.steady_us() + delay_us, std::string{cause}};
     receiver_.reset();
+    wanted_bytes_ = 0;
     if (state == LinkState::stopped) {
         stopped_by_ = index;
         return set_state(state, std::string{cause});

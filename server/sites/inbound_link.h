@@ -41,13 +41,15 @@ class InboundLink {
     [[nodiscard]] const Greeting& sender() const { return sender_; }
     [[nodiscard]] std::uint64_t received_bytes() const { return received_bytes_; }
     [[nodiscard]] std::uint64_t buffer_bytes() const;
+    // The free memory for which the next frame or record waits; 0 if it does not.
+    [[nodiscard]] std::uint64_t wanted_bytes() const { return wanted_bytes_; }
 
   private:
     struct Candidate {
         std::unique_ptr<PeerConnection> connection;
         std::int64_t retry_us = 0;
         std::string error;
-        std::optional<std::string> frame{};  // a large one, until the replicas expect the stall
+        std::optional<std::string> frame{};  // a large one, until it fits, and the replicas expect the stall
         bool sent_large_frame = false;       // as its last one
     };
 
@@ -55,6 +57,7 @@ class InboundLink {
     Status take_frame(const Site& site, Bytes compressed);
     Result<Receiver::Step> try_merge(Site& site, SharedData& data);
     bool merge_next(Site& site, SharedData& data);
+    [[nodiscard]] bool has_memory(std::uint64_t bytes);
     void fail(std::size_t index, LinkState state, Bytes cause);
     void set_state(LinkState state, std::string cause);
 
@@ -71,6 +74,8 @@ class InboundLink {
     std::int64_t merge_retry_us_ = 0;
     std::int64_t merge_stall_s_ = 0;  // of the next record, as far as it is known
     std::uint64_t received_bytes_ = 0;
+    std::uint64_t wanted_bytes_ = 0;
+    std::int64_t wants_since_us_ = 0;
 };
 
 }  // namespace keel::sites

@@ -56,8 +56,11 @@ bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill) {
             if (deps_.clock.steady_us() >= end_us) break;
         }
     }
-    buffer_bytes_ = 0;
-    for (const InboundLink& link : inbound_) buffer_bytes_ += link.buffer_bytes();
+    buffer_bytes_ = wanted_bytes_ = 0;
+    for (const InboundLink& link : inbound_) {
+        buffer_bytes_ += link.buffer_bytes();
+        wanted_bytes_ = std::max(wanted_bytes_, link.wanted_bytes());
+    }
     for (const OutboundLink& link : outbound_) buffer_bytes_ += link.buffer_bytes();
     return has_output;
 }

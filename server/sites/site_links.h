@@ -41,6 +41,8 @@ class SiteLinks {
     [[nodiscard]] const JournalMark& durable() const { return durable_.mark(); }
     // Of the frames in transit, as of the last send().
     [[nodiscard]] std::uint64_t buffer_bytes() const { return buffer_bytes_; }
+    // The most that an inbound link waits for, as of the last send().
+    [[nodiscard]] std::uint64_t wanted_bytes() const { return wanted_bytes_; }
     // Of the inbound links.
     [[nodiscard]] bool are_all_up() const;
     // All sites are connected, and a large journal is therefore about to be dropped.
@@ -61,6 +63,7 @@ class SiteLinks {
     std::list<InboundLink> inbound_;
     std::list<OutboundLink> outbound_;
     std::uint64_t buffer_bytes_ = 0;
+    std::uint64_t wanted_bytes_ = 0;
 };
 
 }  // namespace keel::sites

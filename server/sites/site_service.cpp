@@ -93,7 +93,16 @@ void SiteService::cron() {
 }
 
 // While a site is absent, what is kept for it grows with the writes, and so counts as data.
-std::uint64_t SiteService::data_bytes() const {
+std::uint64_t SiteService::data_bytes() const { return kept_bytes() + merge_room_bytes(); }
+
+// A merge that the pool cannot hold takes its room from the data, as a write does. If that cannot help, it takes none.
+std::uint64_t SiteService::merge_room_bytes() const {
+    const std::uint64_t wanted = links_ ? links_->wanted_bytes() : 0;
+    if (wanted == 0 || wanted > deps_.settings.memory.limit_bytes / 3 * 2) return 0;
+    return wanted - std::min(wanted, deps_.keyspace.pool.size_bytes / 4);
+}
+
+std::uint64_t SiteService::kept_bytes() const {
     constexpr std::int64_t kMaxLagMs = 10'000;  // an idle group lags by up to three heartbeats
     if (!is_active()) return 0;
     const sites::Group& group = site_->group();
@@ -108,7 +117,7 @@ std::uint64_t SiteService::pool_bytes() const {
     if (!is_active()) return 0;
     const sites::History& history = site_->history();
     const std::uint64_t buffers = spill_->buffer_bytes() + (links_ ? links_->buffer_bytes() : 0);
-    return buffers + history.retired_bytes() + history.memory_bytes() + site_->journal().memory_bytes() - data_bytes();
+    return buffers + history.retired_bytes() + history.memory_bytes() + site_->journal().memory_bytes() - kept_bytes();
 }
 
 sites::SiteTasks& SiteService::tasks() {

@@ -68,6 +68,8 @@ class SiteService final : public Service {
     [[nodiscard]] std::int64_t next_site_work_us(std::int64_t now_us) const;
     void end_links(Bytes cause);
     void postpone_rewrite(std::int64_t now_us);
+    [[nodiscard]] std::uint64_t kept_bytes() const;
+    [[nodiscard]] std::uint64_t merge_room_bytes() const;
     void check_memory(std::int64_t now_us);
     bool write_records(std::int64_t now_us);
     [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
