@@ -13,11 +13,13 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/command/registry.h"
+#include "datatypes/keyspace/compactor.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "datatypes/keyspace/lazy_free.h"
 #include "datatypes/keyspace/load_room.h"
 #include "datatypes/search/migration/replay.h"
 #include "protocol/base/background.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
 #include "server/acl/users.h"
@@ -271,6 +273,35 @@ Status CommandApplier::run_queue() {
     return done;
 }
 
+// Defragmentation needs some room itself, so it runs before the limit is reached. Values can move only between commands.
+Status LogApplier::require_room(const Call& call) {
+    constexpr std::int64_t kLookBytes = std::int64_t{256} << 10;
+    constexpr std::int64_t kArgumentOverheadBytes = 16;
+    for (const Bytes word : call.words) bytes_until_look_ -= std::ssize(word) + kArgumentOverheadBytes;
+    if (bytes_until_look_ <= 0) [[unlikely]] {
+        const std::uint64_t margin = replay_.settings.memory.limit_bytes / 16;
+        const bool is_in_vain = !room_->fits(margin) && !close_holes();
+        bytes_until_look_ = is_in_vain ? static_cast<std::int64_t>(margin) : kLookBytes;
+    }
+    if (room_->fits(0)) [[likely]]
+        return {};
+    close_holes();
+    return room_->require(0);
+}
+
+// The server that wrote the AOF has defragmented meanwhile. Returns true if that has freed a useful amount of memory.
+bool LogApplier::close_holes() {
+    constexpr std::int64_t kStepUs = 5000;
+    constexpr std::uint64_t kUsefulBytes = std::uint64_t{1} << 20;
+    replay_.background.drain();
+    static_cast<void>(purge_allocator());
+    const std::uint64_t before = resident_bytes();
+    Compactor compactor{replay_.keyspace, replay_.clock};
+    for (compactor.start(); compactor.step(kStepUs);) purge_allocator_above(kUsefulBytes);
+    static_cast<void>(purge_allocator());
+    return resident_bytes() + kUsefulBytes < before;
+}
+
 Status LogApplier::run(Call& call) {
     const std::int32_t delay_us = replay_.settings.snapshot.key_load_delay_us;  // for tests
     if (delay_us > 0) [[unlikely]]
@@ -286,8 +317,8 @@ Status LogApplier::run(Call& call) {
     if (replay_.keyspace.cold_store != nullptr) replay_.keyspace.cold_store->make_room_now();
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
-        return room_ != nullptr ? room_->require(0) : Status{};
-    if (free_memory_for_retry()) return run(call);
+        return room_ != nullptr ? require_room(call) : Status{};
+    if (free_memory_for_retry() || (has_lacked_memory() && room_ != nullptr && close_holes())) return run(call);
     // The command is valid, so skipping it would lose a write.
     if (has_lacked_memory()) return Error{describe_failure(call)};
     if (session_.reply.last_error().starts_with("IOERR")) return Error{describe_failure(call)};

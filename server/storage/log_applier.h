@@ -90,6 +90,10 @@ class LogApplier final : public CommandApplier {
   private:
     Status run(Call& call) override;
 
+    Status require_room(const Call& call);
+    bool close_holes();
+
+    std::int64_t bytes_until_look_ = 0;  // for holes
     LoadRoom* room_;
     bool limits_peer_rules_to_geo_ = false;
 };
