@@ -13,8 +13,8 @@ namespace keel {
 // `maxmemory auto` under this limit.
 [[nodiscard]] std::uint64_t automatic_max_bytes(std::uint64_t limit_bytes);
 
-// Call it after a change of any field of the sizes.
-void derive_memory_sizes(Memory& memory);
+// Call it after a change of any field of the sizes, or of repl-backlog-size.
+void derive_memory_sizes(Memory& memory, std::uint64_t backlog_bytes);
 
 // Refuses an explicit `memory-limit` that is too small. A detected one is no error, since released settings must start.
 [[nodiscard]] Status check_memory_limit(const Memory& memory, std::uint64_t backlog_bytes);

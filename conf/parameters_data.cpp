@@ -27,7 +27,7 @@ constexpr Named<EvictionPolicy> kPolicies[] = {
     {"volatile-reuse", EvictionPolicy::volatile_reuse},   {"allkeys-reuse", EvictionPolicy::allkeys_reuse}};
 
 void add_memory(Rows& rows) {
-    const auto derive = [](Settings& settings) { derive_memory_sizes(settings.memory); };
+    const auto derive = [](Settings& settings) { derive_memory_sizes(settings.memory, settings.replication.backlog_bytes); };
     rows.push_back(memory_or_auto("memory-limit", memory_of<&Memory::wanted_limit>, {kPublic, kLocal, Hook::tier},
                                   "All memory of the process and its children. auto is the limit of its cgroup, or else "
                                   "the machine's memory and swap. 0 means no limit.")

@@ -5,6 +5,7 @@
 
 #include "conf/checks.h"
 #include "conf/compared_values.h"
+#include "conf/memory_sizes.h"
 #include "conf/parameters.h"
 #include "conf/settings.h"
 #include "conf/special_kinds.h"
@@ -116,7 +117,10 @@ void add_primary(Rows& rows) {
     rows.push_back(memory("repl-backlog-size", repl<&Replication::backlog_bytes>, {1, kMaxLong},
                           {kPublic, kLocal, kLive},
                           "Size of the replication backlog. A replica that has missed fewer bytes than this reconnects "
-                          "with a partial resynchronization."));
+                          "with a partial resynchronization.")
+                       .adjusted([](Settings& settings) {
+                           derive_memory_sizes(settings.memory, settings.replication.backlog_bytes);
+                       }));
     rows.push_back(integer("repl-backlog-ttl", repl<&Replication::backlog_ttl_s>, {0, kMaxLong},
                            {kPublic, kLocal, kLive},
                            "Seconds without replicas after which a primary frees the backlog. 0 keeps it."));

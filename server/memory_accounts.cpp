@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "conf/memory_sizes.h"
+#include "conf/settings/replication.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/search/index/catalog.h"
@@ -170,7 +171,9 @@ void MemoryAccounts::follow_machine() {
     server_.apply_settings();
 }
 
-void MemoryAccounts::derive_sizes() { derive_memory_sizes(server_.config.edit(server_.settings.memory)); }
+void MemoryAccounts::derive_sizes() {
+    derive_memory_sizes(server_.config.edit(server_.settings.memory), server_.settings.replication.backlog_bytes);
+}
 
 // ---- Time
 
@@ -216,6 +219,10 @@ void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
     server_.scripting->scripts.set_max_evaluated_bytes(pool / 32);
     server_.call_logs.set_max_bytes(pool / 16);
     server_.clients.set_pool(pool, restrictions.pauses_output);
+    if (restrictions.pauses_output)
+        server_.replicator.node().replicas().stop_backlog_growth(pool / 8);
+    else if (!restrictions.gives_back)
+        server_.replicator.node().replicas().resume_backlog_growth();
     // The next iteration resumes a replication stream that has waited.
     if (server_.memory_limit.delays_writers() && !restrictions.delays_writers) server_.poller.post([] {});
     server_.memory_limit.set_delays_writers(restrictions.delays_writers);
@@ -227,11 +234,10 @@ void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
     if (had_max != (memory.max_bytes != 0)) server_.apply_settings();
     if (std::exchange(was_full_, guard.is_full()) || !was_full_) return;
     if (server_.role.is_replica || server_.loading.active()) return;  // they report it if the data does not fit
-    log_warning(
-        "The data has filled memory-limit ({}), so maxmemory-policy applies from {} on. Raise the limit, delete keys, "
-        "or "
-        "set maxmemory to auto, which leaves room for clients",
-        human_bytes(memory.limit_bytes), human_bytes(memory.max_bytes));
+    log_warning("The data has filled memory-limit ({}), so maxmemory-policy applies from {} on. Raise the limit, {}",
+                human_bytes(memory.limit_bytes), human_bytes(memory.max_bytes),
+                memory.wanted_max.is_auto ? "or see MEMORY DOCTOR for what else takes it"
+                                          : "delete keys, or set maxmemory to auto, which leaves room for clients");
 }
 
 void MemoryAccounts::give_back() {

@@ -260,7 +260,7 @@ int run(int argc, const char* const* argv) {
     if (const Status loaded = config.load(arguments); !loaded) return fail(loaded.error().text());
     Memory& memory = config.edit(config.settings().memory);
     memory.available_bytes = available_memory_limit().value_or(0);
-    derive_memory_sizes(memory);
+    derive_memory_sizes(memory, config.settings().replication.backlog_bytes);
     if (facts.sentinel) {
         if (const Status read = finish_sentinel(config, *facts.sentinel); !read) return fail(read.error().text());
     }

@@ -139,7 +139,9 @@ bool MemoryGuard::relieve(std::int64_t room, std::int64_t now_us) {
         no_room_since_us_ = now_us;
         return true;
     }
-    if (of_writes + held.freeing_bytes >= much || (held.hole_bytes >= much && !is_overdue)) return true;
+    // Writes can outrun a defragmentation, so they keep waiting for it once they have taken half of the reserve.
+    if (of_writes + held.freeing_bytes >= much || (held.hole_bytes >= much && (!is_overdue || lacking > much)))
+        return true;
     return lower_ceiling(lacking, unexplained_since_us.value_or(now_us), now_us);
 }
 
