@@ -64,9 +64,12 @@ std::uint64_t Compaction::evictable_bytes() const {
 void Compaction::owe(std::uint64_t evicted_bytes) {
     const auto more = static_cast<std::int64_t>(std::min<std::uint64_t>(evicted_bytes / kBytesPerUs, kMostOwedUs));
     owed_us_ = std::min(owed_us_ + more, kMostOwedUs);
+    if (left_holes_ > kBorneHoleBytes)
+        max_counted_holes_ = std::min(max_counted_holes_ + evicted_bytes / 2, counted_holes());
 }
 
 void Compaction::look() {
+    max_counted_holes_ = lasting_holes();
     if (running()) return;
     measure();
     const std::uint64_t now = holes();

@@ -61,8 +61,11 @@ class Compaction {
     // Holes make the process larger than it should be. Cheap enough for every turn.
     [[nodiscard]] bool tight() const;
     // Holes that a pass has left, as far as they count against maxmemory: no more than an eighth of it. malloc adds a page
-    // to each large allocation, which is a fifth of a value of 20 kB.
-    [[nodiscard]] std::uint64_t lasting_holes() const { return left_holes_ <= kBorneHoleBytes ? 0 : counted_holes(); }
+    // to each large allocation, which is a fifth of a value of 20 kB. The figure grows by at most half of what is evicted, so
+    // the holes that clients' buffers leave evict no key by themselves.
+    [[nodiscard]] std::uint64_t lasting_holes() const {
+        return left_holes_ <= kBorneHoleBytes ? 0 : std::min(counted_holes(), max_counted_holes_);
+    }
     // So many bytes of keys were evicted for others.
     void owe(std::uint64_t evicted_bytes);
     // There are holes that commands have still to wait for.
@@ -87,11 +90,12 @@ class Compaction {
     const Clock& clock_;
     Background& background_;
     const std::function<std::uint64_t()> data_bytes_;
-    std::int64_t next_us_ = 0;        // not before
-    std::int64_t owed_us_ = 0;        // time for compaction that commands wait for
-    std::uint64_t first_holes_ = 0;   // when the pass began
-    std::uint64_t first_used_ = 0;    // ... and used memory then
-    std::uint64_t left_holes_ = 0;    // by the last pass
+    std::int64_t next_us_ = 0;       // not before
+    std::int64_t owed_us_ = 0;       // time for compaction that commands wait for
+    std::uint64_t first_holes_ = 0;  // when the pass began
+    std::uint64_t first_used_ = 0;   // ... and used memory then
+    std::uint64_t left_holes_ = 0;   // by the last pass
+    std::uint64_t max_counted_holes_ = 0;
     std::uint64_t malloc_holes_ = 0;  // as last measured, and
     std::uint64_t kept_pages_ = 0;    //   what malloc keeps of freed memory
     std::int64_t next_pages_us_ = 0;
