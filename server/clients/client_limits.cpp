@@ -210,8 +210,9 @@ bool ClientLimits::must_refuse_large_argument(const Connection& connection, std:
 bool ClientLimits::lacks_room_for_copies(const Connection& connection, std::size_t bytes) const {
     constexpr unsigned kCopiesOnReplica = 3;
     const auto lacks_room = [&](unsigned copies) {
-        const std::uint64_t copied = (copies - 1) * (connection.large_bytes + bytes);
-        return copied > always_admitted_bytes(deps_.settings.memory) && bytes + copied > allocatable_bytes();
+        const std::uint64_t size = connection.large_bytes + bytes;
+        return copies > 1 && size > always_admitted_bytes(deps_.settings.memory) &&
+               bytes + (copies - 1) * size > allocatable_bytes();
     };
     const auto is_replica = [](const auto& entry) { return entry.second->client_class == ClientClass::replica; };
     if (is_obeyed_link(connection)) return false;
