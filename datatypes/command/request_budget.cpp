@@ -7,6 +7,7 @@
 
 #include "conf/settings/clients.h"
 #include "datatypes/command/context.h"
+#include "datatypes/command/slicer.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/pool_room.h"
 
@@ -67,6 +68,7 @@ Status RequestBudget::check(std::uint64_t reply_bytes, std::uint64_t total_bytes
 BoundedReply::BoundedReply(Context& cx, const RequestBudget& budget)
     : cx_(cx), budget_(budget), reply_(out_, cx.reply().protocol()) {
     reply_.set_muted(cx.reply().muted());
+    if (!cx.caller->is_obeyed && !cx.args.logged()) out_.bound_large_pieces();
 }
 
 Status BoundedReply::expect_bulks(std::uint64_t count) const {
@@ -78,6 +80,7 @@ Status BoundedReply::expect_bulks(std::uint64_t count) const {
 Status BoundedReply::send() {
     if (reply_.muted()) return {};
     KEEL_TRY(budget_.check_reply(out_.bytes()));
+    if (out_.has_overflowed()) return kNoMemoryForRead;
     cx_.reply().output().append(std::move(out_));
     return {};
 }

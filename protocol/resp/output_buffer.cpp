@@ -73,8 +73,9 @@ bool OutputBuffer::overflows(std::size_t n) {
     if (bound_ == Bound::none || allocated_ + n < kLarge) [[likely]]
         return false;
     if (has_overflowed() || n <= allocatable_bytes()) return has_overflowed();
+    if (bound_ == Bound::large_pieces && (n <= kUsuallyAllowed || n <= allocatable_with_reserve() / 2)) return false;
     // One command can serve thousands of blocked clients, so smaller replies end with the reserve.
-    const bool has_reserve = n <= allocatable_with_reserve();
+    const bool has_reserve = bound_ == Bound::within && n <= allocatable_with_reserve();
     if (has_reserve && allocated_ + n < kUsuallyAllowed) return false;
     // A reply of a few large values shares them with their keys, and needs almost no memory.
     constexpr std::uint32_t kFewChunks = 256;

@@ -151,6 +151,8 @@ class OutputBuffer {
     void set_bounded(bool on) noexcept {
         if (!has_overflowed()) bound_ = on ? Bound::within : Bound::none;
     }
+    // For an owner that checks the size between elements: only a single large piece can overflow it.
+    void bound_large_pieces() noexcept { bound_ = Bound::large_pieces; }
     // For an owner that can do without the lost bytes.
     void clear_overflow() noexcept {
         clear();
@@ -165,7 +167,7 @@ class OutputBuffer {
 
   private:
     struct Chunk;
-    enum class Bound : std::uint8_t { none, within, overflowed };
+    enum class Bound : std::uint8_t { none, within, large_pieces, overflowed };
 
     bool overflows(std::size_t n);
     char* overwrite_tail(std::size_t n);

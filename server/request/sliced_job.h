@@ -32,6 +32,7 @@ class SlicedReplies::Job final : public ValuePin {
     Job(Session& client, ReplyKind kind, ReadViewState& views, SliceLane* turns)
         : session(client), lane(turns), kind_(kind), reply_(elements, client.reply.protocol()), views_state_(views) {
         reply_.set_muted(client.reply.muted());
+        elements.bound_large_pieces();
     }
     ~Job() {
         recall_from_worker();
@@ -62,7 +63,7 @@ class SlicedReplies::Job final : public ValuePin {
     [[nodiscard]] bool is_sleeping() const { return output_.is_sleeping; }
     bool step() {
         const std::uint64_t started = CycleClock::ticks();
-        const bool has_more = output_.worker_steps.step() || steps_.step();
+        const bool has_more = (output_.worker_steps.step() || steps_.step()) && !elements.has_overflowed();
         ticks += CycleClock::ticks() - started;
         if (!has_more) unpin();
         return has_more;
@@ -97,7 +98,7 @@ class SlicedReplies::Job final : public ValuePin {
     void fail(const ErrorText& error) {
         recall_from_worker();
         drop_steps();
-        elements.clear();
+        elements.clear_overflow();
         memory_ = {};
         reply_.error(error);
     }
@@ -149,6 +150,7 @@ class SlicedReplies::Job final : public ValuePin {
         return !has_written() && !must_restart && !reply_.muted() && kind_ != ReplyKind::bulk;
     }
     void write_reply(Reply& out) {
+        if (elements.has_overflowed()) fail(kNoMemoryForRead);
         if (kind_ == ReplyKind::whole) return write_whole(out);
         if (reply_.errors_written() != 0) return write_error(out);
         out.raw(header().substr(written_bytes_));
@@ -187,7 +189,8 @@ class SlicedReplies::Job final : public ValuePin {
 
     // Keeps what the steps allocate out of maxmemory. Writers also add to the reply of a scan, between the steps.
     bool run_measured(absl::FunctionRef<bool()> steps) {
-        const bool has_more = memory_.measure(steps);
+        const bool has_more = memory_.measure(steps) && !elements.has_overflowed();
+        if (elements.has_overflowed()) fail(kNoMemoryForRead);
         if (output_.is_queued) memory_ = {};  // the meter does not see what the background thread frees
         views_state_.retained_bytes -= held_bytes_;
         held_bytes_ = std::max<std::size_t>(memory_.bytes(), elements.memory_bytes());
