@@ -208,6 +208,26 @@ Status parse_get_arguments(Args& args, GetArguments& arguments) {
     return args.done();
 }
 
+// The text of a small document usually fits every budget, so none is computed unless it turns out to be long.
+template <typename Print>
+Status reply_printed(Context& cx, Node root, const Layout& layout, const Print& print) {
+    constexpr std::size_t kAlwaysAllowedBytes = std::size_t{16} * 1024;
+    if (root.paged() == nullptr) {
+        Printer printer{layout, kAlwaysAllowedBytes};
+        KEEL_TRY(print(printer));
+        if (!printer.overflowed()) {
+            cx.reply().bulk(printer.text());
+            return {};
+        }
+    }
+    const RequestBudget budget = budget_for(cx, root).with_copies(Printer::kCopies);
+    Printer printer{layout, budget.max_reply_bytes()};
+    KEEL_TRY(print(printer));
+    KEEL_TRY(budget.check_reply(printer.text().size()));
+    cx.reply().bulk(printer.text());
+    return {};
+}
+
 // JSON.GET key [INDENT indent] [NEWLINE newline] [SPACE space] [FORMAT format] [path ...]
 Status json_get(Context& cx) {
     const Key key = cx.next_key();
@@ -222,19 +242,13 @@ Status json_get(Context& cx) {
     }
     const Node root = root_of(entry->payload());
     if (format != ReplyFormat::string) return reply_with_expanded_matches(cx, root, arguments);
-    const RequestBudget budget = budget_for(cx, root).with_copies(Printer::kCopies);
-    Printer printer{layout, budget.max_reply_bytes()};
-    if (paths.size() == 1) {
-        KEEL_TRY(const Path& path, parse_path(cx, paths.front()));
-        if (memory_of(root) >= kLongReplyBytes && !path.is_projection())
-            return reply_from_large(cx, *entry, path, layout);
-        KEEL_TRY(print_matches(printer, root, path, path.is_legacy()));
-    } else {
-        KEEL_TRY(print_several_paths(cx, printer, root, paths));
-    }
-    KEEL_TRY(budget.check_reply(printer.text().size()));
-    cx.reply().bulk(printer.text());
-    return {};
+    if (paths.size() > 1)
+        return reply_printed(cx, root, layout,
+                             [&](Printer& printer) { return print_several_paths(cx, printer, root, arguments.paths); });
+    KEEL_TRY(const Path& path, parse_path(cx, paths.front()));
+    if (memory_of(root) >= kLongReplyBytes && !path.is_projection()) return reply_from_large(cx, *entry, path, layout);
+    return reply_printed(cx, root, layout,
+                         [&](Printer& printer) { return print_matches(printer, root, path, path.is_legacy()); });
 }
 
 // Raises a budget once for each document, however often it is named. A usual request ends before keys are recorded.
