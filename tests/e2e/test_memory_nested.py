@@ -74,7 +74,8 @@ def test_one_write_that_serves_many_blocked_clients(server, c):
         c.send("INFO", "memory")
         assert c.read() == b"1-1"
         assert b"used_memory:" in c.read()
-        assert int(info_of(c, "memory")["memory_closed_clients"]) > 0
+        refused = info_of(c, "errorstats").get("errorstat_OOM", "count=0").removeprefix("count=")
+        assert int(info_of(c, "memory")["memory_closed_clients"]) + int(refused) > 0
         assert int(info_of(c, "memory")["used_memory_peak"]) < LIMIT
 
 

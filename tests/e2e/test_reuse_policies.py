@@ -163,7 +163,7 @@ def test_the_working_set_stays_when_maxmemory_drops_to_a_fifth(start, policy):
         scan(c, 16_000)
         warm_up(c)
         assert c("CONFIG", "SET", "maxmemory", stat(c, "used_memory") // 5) == "OK"
-        wait_for(lambda: stat(c, "evicted_keys") > 14_000 and stat(c, "used_memory") < stat(c, "maxmemory") + 100_000)
+        wait_for(lambda: stat(c, "evicted_keys") > 14_000 and stat(c, "mem_counted_for_evict") <= stat(c, "maxmemory"))
         assert c("DBSIZE") > 2000
         assert c("EXISTS", *HOT) > 0.95 * len(HOT)
         assert hot_share_after_scan(c) > 0.95

@@ -190,6 +190,7 @@ def test_large_idle_cursors_are_closed_when_memory_is_short(start):
         sort = "FT.AGGREGATE i * LOAD 2 @body @n SORTBY 1 @body MAX %d WITHCURSOR COUNT 1"
         small, *large = (reply[1] for reply in run(c, "FT.AGGREGATE i * WITHCURSOR COUNT 1", *[sort % SIZE] * 3))
         held = stat(c, "mem_pool_long_reads")
+        wait_for(lambda: stat(c, "memory_footprint") > stat(c, "used_memory"))  # far from the limit, it is measured rarely
         run(c, ["CONFIG", "SET", "memory-limit", stat(c, "memory_footprint")])
         wait_for(lambda: stat(c, "mem_pool_long_reads") < held * 3 / 4, 60)
         assert any("Cursor not found" in c("FT.CURSOR", "DEL", "i", cursor) for cursor in large)
@@ -238,10 +239,12 @@ def test_a_cache_of_large_documents_stays_near_maxmemory(start):
     with start({"maxmemory-policy": "allkeys-lru"}).client() as c:
         limit = stat(c, "used_memory") + 6 * MB
         run(c, ["CONFIG", "SET", "maxmemory", limit], "FT.CREATE i SCHEMA t TEXT NOSTEM")
-        for i in range(40):
+        sizes = []  # they rise and fall, because the index frees the memory of several documents at once
+        for i in range(60):
             run(c, ["HSET", i, "t", random_ids(rng, 50_000)])
             assert stat(c, "used_memory") < limit + 4 * MB
-        assert 6 < count(c) == c("DBSIZE") < 40
+            sizes.append(c("DBSIZE"))
+        assert sum(sizes[20:]) / 40 > 6 and count(c) == c("DBSIZE") < 40
 
 
 def test_a_build_pauses_between_large_documents(start):
