@@ -349,7 +349,8 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket test_verify
               test_voters_membership test_consistency_clients test_store_faults test_memory_limit test_memory_pool
-              test_memory_limit_replicas test_memory_large_values test_user_limits)
+              test_memory_limit_replicas test_memory_large_values test_memory_large_transfers
+              test_user_limits)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_namespace_feed test_settings_cluster test_settings_comparison test_admission_matrix test_acl_databases
                test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence

@@ -2,61 +2,13 @@
 """One request on a large value, beside a full cache, keeps `memory-limit`: it succeeds, or gets OOM and changes nothing."""
 import contextlib
 import json
-import os
-import pathlib
-import random
-import re
-import signal
 
 import pytest
 
-import clusters
-from keel import hang_timeout, info_of, keel_only, wait_for
-from resp import Error
+from full_cache import AOF, CONFIG, LIMIT, MB, RANDOM, connect, fill_cache, fill_hash, is_oom, number, within_the_limit
+from keel import keel_only, wait_for
 
 pytestmark = keel_only
-
-MB = 1 << 20
-LIMIT = 128 * MB
-CONFIG = {"memory-limit": LIMIT, "maxmemory": "auto", "maxmemory-policy": "volatile-lru"}
-AOF = {"appendonly": "yes", "auto-aof-rewrite-percentage": 0}
-RANDOM = random.Random(0)
-
-
-def number(c, section, field):
-    return int(info_of(c, section)[field])
-
-
-def fill_cache(c, tag=""):
-    value = RANDOM.randbytes(50_000)
-    for batch in range(1000):
-        c.pipeline(["SET", "%scache:%d:%d" % (tag, batch, i), value, "EX", 100_000] for i in range(20))
-        if number(c, "stats", "evicted_keys") > 0:
-            return
-    pytest.fail("the cache has not filled the memory")
-
-
-@contextlib.contextmanager
-def within_the_limit(server):
-    """The peak of the resident memory, without the program's own pages, which the kernel can drop."""
-    process = pathlib.Path("/proc/%d" % server.pid)
-    (process / "clear_refs").write_text("5")
-    yield
-    kb = {name: int(value) for name, value in re.findall(r"(\w+):\s*(\d+) kB", (process / "status").read_text())}
-    assert (kb["VmHWM"] - kb["RssFile"]) * 1024 < LIMIT
-
-
-def connect(server):
-    return server.client(timeout=hang_timeout(120))
-
-
-def is_oom(reply):
-    return isinstance(reply, Error) and "OOM" in reply and "memory-limit" in reply
-
-
-def fill_hash(c, key, megabytes):
-    for part in range(megabytes):
-        c("HSET", key, *(word for i in range(10) for word in ("%d:%d" % (part, i), RANDOM.randbytes(100_000))))
 
 
 def test_migrate_refuses_a_value_that_does_not_fit(start):
@@ -81,6 +33,17 @@ def test_copy_is_propagated_without_serializing_a_large_value(start):
             assert c("COPY", "sketch", "copy") == 1
         assert c("CONFIG", "SET", "memory-limit", 0) == c("DEBUG", "LOADAOF") == "OK"
         assert c("CMS.QUERY", "copy", "item") == [7]
+
+
+@pytest.mark.parametrize("words", ["DUMP hash", "HGETALL hash", "HRANDFIELD hash -5000 WITHVALUES"])
+def test_one_element_that_does_not_fit_in_a_reply(start, words):
+    server = start()
+    with connect(server) as c:
+        c("HSET", "hash", *(word for i in range(200) for word in (i, 1)), "large", RANDOM.randbytes(80 * MB))
+        assert c("CONFIG", "SET", "maxmemory", 100 * MB, "memory-limit", LIMIT) == c("MEMORY", "PURGE") == "OK"
+        wait_for(lambda: number(c, "memory", "memory_footprint") < 100 * MB, 30)
+        with within_the_limit(server):
+            assert is_oom(c(*words.split()))
 
 
 def test_many_random_members(start):
@@ -142,30 +105,6 @@ def test_claiming_and_trimming_many_pending_entries(start):
             assert c("XLEN", "s") == c("XPENDING", "s", "g")[0] == total
             assert c("XTRIM", "s", "MINID", "0-1001", "DELREF") == 1000
             assert c("XTRIM", "s", "MAXLEN", 0) == total - 1000
-
-
-def test_messages_for_a_stalled_cluster_node(start):
-    started = []
-
-    def start_node(config=None, **more):
-        started.append(start({**CONFIG, **(config or {})}, **more))
-        return started[-1]
-    clusters.cluster(start_node, 3, 0, config={"cluster-node-timeout": 600_000})
-    publisher, stalled, listener = started
-    with connect(publisher) as c, connect(listener) as subscriber:
-        fill_cache(c, "{b}")
-        subscriber("SUBSCRIBE", "large")
-        message = RANDOM.randbytes(3 * MB)
-        c("PUBLISH", "large", message)
-        assert subscriber.read() == [b"message", b"large", message]
-        os.kill(stalled.pid, signal.SIGSTOP)
-        try:
-            with within_the_limit(publisher):
-                for _ in range(600):
-                    c("PUBLISH", "channel", message[:100_000])
-        finally:
-            os.kill(stalled.pid, signal.SIGCONT)
-        assert re.search(rb"total_cluster_links_buffer_limit_exceeded:[1-9]", c("CLUSTER", "INFO"))
 
 
 @pytest.fixture(scope="module")
