@@ -80,8 +80,12 @@ void IoOffload::wait(int timeout_ms, bool has_closed, bool has_results) {
 
 void IoOffload::update_policy() {
     const std::int64_t now_us = deps_.clock.steady_us();
-    if (!policy_->needs_update(now_us)) return;
-    policy_->update(now_us, threads_->cpu_us());
+    if (policy_->needs_probe(now_us))
+        policy_->probe(now_us, threads_->cpu_us(), threads_->delay_us());
+    else if (policy_->needs_update(now_us))
+        policy_->update(now_us, threads_->cpu_us());
+    else
+        return;
     if (policy_->suspended() && !deps_.settings.network.io_threads_always_active)
         log_verbose("I/O threads are suspended for lack of CPU time; provide more cores or set io-threads to 1");
 }

@@ -15,6 +15,7 @@
 #include <cerrno>
 #include <cstring>
 #include <ctime>
+#include <fstream>
 #include <system_error>
 #include <utility>
 
@@ -114,7 +115,7 @@ IoJob* IoThreads::Queue::take() {
 // ---- The loop's side ----
 
 IoThreads::IoThreads(std::size_t count, Resolve resolve)
-    : resolve_(std::move(resolve)), bell_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
+    : resolve_(std::move(resolve)), bell_(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)), thread_ids_(count) {
     KEEL_CHECK(bell_ >= 0);
     threads_.reserve(count);
     const SignalsHeldBack held_back;
@@ -212,6 +213,18 @@ std::int64_t IoThreads::cpu_us() {
     return sum;
 }
 
+std::int64_t IoThreads::delay_us() const {
+    const auto delay_ns = [](int id) {
+        std::int64_t ran_ns = 0;
+        std::int64_t waited_ns = 0;
+        std::ifstream{fmt::format("/proc/self/task/{}/schedstat", id)} >> ran_ns >> waited_ns;
+        return waited_ns;
+    };
+    std::int64_t sum_ns = delay_ns(gettid());
+    for (const std::atomic<int>& id : thread_ids_) sum_ns += delay_ns(id);
+    return sum_ns / 1000;
+}
+
 bool IoThreads::begin_sleep(bool any) {
     if (submitted_ == 0) return true;
     sleeps_.store(any ? Sleep::until_any : Sleep::until_it_matters);
@@ -259,6 +272,7 @@ IoJob* IoThreads::claim(bool large_first) {
 
 void IoThreads::work(std::size_t number) noexcept {
     pthread_setname_np(pthread_self(), fmt::format("io_thd_{}", number).c_str());
+    thread_ids_[number - 1] = gettid();
     register_thread_memory();
     IoBatch batch;
     std::unique_ptr<TlsScratch> scratch;

@@ -143,6 +143,8 @@ class IoThreads {
 
     // The CPU time of the threads and the caller.
     [[nodiscard]] std::int64_t cpu_us();
+    // How long they have been ready to run without a core. 0 if the kernel does not tell.
+    [[nodiscard]] std::int64_t delay_us() const;
 
     // What is finished, in that order, until there is nothing (null).
     IoJob* take_finished();
@@ -220,7 +222,8 @@ class IoThreads {
     std::atomic<std::uint32_t> nap_{0};                  // see Nap: the loop waits until there is none
     std::atomic<Sleep> sleeps_{Sleep::no};               // or until something else comes, too
 
-    std::vector<std::thread> threads_;  // last: they start when all else stands
+    std::vector<std::atomic<int>> thread_ids_;  // the kernel's; 0 until a thread has started
+    std::vector<std::thread> threads_;          // last: they start when all else stands
 };
 
 }  // namespace keel

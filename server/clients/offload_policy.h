@@ -5,6 +5,9 @@
 // Offloading costs more CPU time than it takes off the event loop, and each hand-off can wait for the scheduler. The
 // symptom is a stall: the event loop waits for jobs much longer than they take. Stalls are summed over a window.
 //
+// A thread that shares a core can also be late without a stall, since the event loop yields its core meanwhile. The kernel
+// tells how long the threads have waited for a core. That is probed more often, and two bad probes in a row also suspend.
+//
 //     offloading ── two slow windows in a row ─> suspended ── the pause is over ─> offloading, for a trial
 //                                                    ^───────── one slow window ───────'
 //
@@ -18,12 +21,15 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
+#include <utility>
 
 namespace keel {
 
 class OffloadPolicy {
   public:
     static constexpr std::int64_t kWindowUs = 200'000;  // two periods of a CPU quota, by default
+    static constexpr std::int64_t kProbeUs = 50'000;
     static constexpr std::int64_t kMinPauseUs = 1'000'000;
     static constexpr std::int64_t kMaxPauseUs = 8'000'000;
 
@@ -52,9 +58,26 @@ class OffloadPolicy {
         return now_us - started_us_ >= (suspended_ ? pause_us_ : kWindowUs);
     }
 
+    [[nodiscard]] bool needs_probe(std::int64_t now_us) const {
+        return !suspended_ && (!probed_ || now_us - probed_->now_us >= kProbeUs);
+    }
+
+    // `delay_us`: the time that those threads have waited for a core so far.
+    void probe(std::int64_t now_us, std::int64_t cpu_us, std::int64_t delay_us) {
+        const std::optional<Probe> before = std::exchange(probed_, Probe{now_us, cpu_us, delay_us});
+        if (!before) return;
+        const std::int64_t length_us = now_us - before->now_us;
+        const bool is_delayed = (cpu_us - before->cpu_us) * 100 < length_us * kParallelCpuPercent &&
+                                (delay_us - before->delay_us) * 100 >= length_us * kMaxDelayPercent;
+        if (!std::exchange(was_delayed_, is_delayed) || !is_delayed) return;
+        suspended_ = was_slow_ = true;
+        started_us_ = now_us;
+    }
+
     void update(std::int64_t now_us, std::int64_t cpu_us) {
         if (suspended_) {
-            suspended_ = false;
+            suspended_ = was_delayed_ = false;
+            probed_.reset();
             pause_us_ = std::min(2 * pause_us_, kMaxPauseUs);
         } else if (is_slow(now_us - started_us_, cpu_us - started_cpu_us_)) {
             suspended_ = was_slow_;
@@ -74,7 +97,14 @@ class OffloadPolicy {
     // Percentages of the window.
     static constexpr std::int64_t kMaxStalledPercent = 15;
     static constexpr std::int64_t kMaxThrottledPercent = 10;
+    static constexpr std::int64_t kMaxDelayPercent = 40;
     static constexpr std::int64_t kParallelCpuPercent = 130;
+
+    struct Probe {
+        std::int64_t now_us;
+        std::int64_t cpu_us;
+        std::int64_t delay_us;
+    };
 
     [[nodiscard]] bool is_slow(std::int64_t length_us, std::int64_t used_us) const {
         const auto reaches = [&](std::int64_t us, std::int64_t percent) { return us * 100 >= length_us * percent; };
@@ -89,7 +119,9 @@ class OffloadPolicy {
     std::int64_t stalled_us_ = 0;  // in this window
     std::int64_t throttled_us_ = 0;
     std::int64_t pause_us_ = kMinPauseUs;
-    bool was_slow_ = false;  // the previous window
+    std::optional<Probe> probed_;
+    bool was_delayed_ = false;  // at that probe
+    bool was_slow_ = false;     // the previous window
     bool suspended_ = false;
 };
 

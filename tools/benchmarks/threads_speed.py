@@ -8,6 +8,7 @@ single requests, and wait for each reply. keel runs with `io-threads` 1 and 4, p
 wait for work, they use the processor, so their times say nothing.
 
 How fast the main thread could serve is a projection: it holds on a machine where the other threads have cores of their own.
+The threads are therefore kept active in these rows.
 
 busy_get and quota_get check that threads do no harm when CPU time is scarce. They compare keel's throughput with `io-threads` 2
 and 4 to that with 1, in runs of a few seconds. busy_get confines the server and the clients to two cores, which they share with
@@ -32,7 +33,7 @@ QUOTA_US, PERIOD_US = 50_000, 100_000
 
 
 class Server(launcher.Server):
-    def __init__(self, stack: contextlib.ExitStack, binary: str, threads: int, tls: bool) -> None:
+    def __init__(self, stack: contextlib.ExitStack, binary: str, threads: int, tls: bool, *more: str) -> None:
         super().__init__(stack, binary, environment=TLS_ENVIRONMENT)
         self.tls = tls
         settings = ["--save", "", "--dir", str(self.directory)]
@@ -43,7 +44,7 @@ class Server(launcher.Server):
             certificate = Certificate(self.directory)
             settings += certificate.server_settings
             self.client = certificate.client_options
-        self.start(*settings)
+        self.start(*settings, *more)
 
     def address_options(self) -> Sequence[object]:
         return ("--bind", "127.0.0.1", "--port", 0, "--tls-port", self.port) if self.tls else super().address_options()
@@ -110,7 +111,8 @@ def cpu_quota() -> Iterator[Optional[str]]:
 
 def measure(binary: str, threads: int, kind: str, requests: int) -> Dict[str, float]:
     with contextlib.ExitStack() as stack:
-        server = Server(stack, binary, threads, kind.startswith("tls_"))
+        server = Server(stack, binary, threads, kind.startswith("tls_"),
+                        *(("--io-threads-always-active", "yes") if threads > 1 else ()))
         server.load("set", requests // 10)
         main, both = server.cpu_us()
         began = time.monotonic()

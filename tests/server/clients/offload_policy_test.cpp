@@ -107,3 +107,27 @@ TEST_CASE("offload policy: failed trials lengthen the pause, and good windows sh
     REQUIRE(host.run(kBusyCores, 2));
     CHECK(host.await_trial() == 1);
 }
+
+TEST_CASE("offload policy: threads that keep waiting for a core are suspended") {
+    OffloadPolicy policy{0, 0};
+    std::int64_t now_us = 0;
+    std::int64_t cpu_us = 0;
+    std::int64_t delay_us = 0;
+    const auto probe = [&](std::int64_t cpu_percent, std::int64_t delay_percent) {
+        now_us += OffloadPolicy::kProbeUs;
+        cpu_us += OffloadPolicy::kProbeUs * cpu_percent / 100;
+        delay_us += OffloadPolicy::kProbeUs * delay_percent / 100;
+        REQUIRE(policy.needs_probe(now_us));
+        policy.probe(now_us, cpu_us, delay_us);
+        return policy.suspended();
+    };
+    CHECK_FALSE(probe(50, 900));  // it has nothing to compare with
+    CHECK_FALSE(probe(50, 60));
+    CHECK_FALSE(probe(50, 10));
+    CHECK_FALSE(probe(200, 60));
+    CHECK_FALSE(probe(200, 60));
+    CHECK_FALSE(probe(50, 60));
+    CHECK(probe(50, 60));
+    CHECK_FALSE(policy.needs_update(now_us + OffloadPolicy::kMinPauseUs - 1));
+    CHECK(policy.needs_update(now_us + OffloadPolicy::kMinPauseUs));
+}
