@@ -12,13 +12,37 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 
 #include "datatypes/command/context.h"
+#include "datatypes/keyspace/pool_room.h"
 
 namespace keel {
 
 // Like any other write, a smaller one may take the server past its limits.
 inline constexpr std::uint64_t kMinDeclaredGrowthBytes = std::uint64_t{64} * 1024;
+
+inline constexpr ErrorText kNoMemoryForWrite{
+    "OOM The write needs more memory than is free within 'memory-limit'. Change less at a time"};
+
+// From this many arguments on, a write can take much more memory than its request.
+inline constexpr std::size_t kManyArguments = 8192;
+
+// An estimate for such a write. Each argument can become an element or a change, and be rewritten for propagation.
+[[nodiscard]] inline std::uint64_t bytes_for_arguments(std::span<const Bytes> arguments, bool is_propagated) {
+    constexpr std::uint64_t kStoredBytes = 48;
+    constexpr std::uint64_t kRewrittenBytes = 64;
+    std::uint64_t bytes = 0;
+    for (const Bytes argument : arguments) bytes += argument.size();
+    return bytes + arguments.size() * kStoredBytes + (is_propagated ? bytes + arguments.size() * kRewrittenBytes : 0);
+}
+
+// For a write that needs `bytes` until it has been propagated. An estimate never stops a replay.
+inline Status check_write_memory(const Context& cx, std::uint64_t bytes) {
+    if (bytes <= PoolRoom::kMinRequestBytes || cx.caller->is_obeyed || cx.args.logged()) [[likely]]
+        return {};
+    return bytes <= PoolRoom::free_bytes_for_write() ? Status{} : Status{kNoMemoryForWrite};
+}
 
 struct Growth {
     int db;

@@ -20,6 +20,10 @@ struct PoolRoom {
 
     // What a request can allocate now, for any purpose. It includes the unused part of the data's budget.
     [[nodiscard]] static std::uint64_t free_bytes() { return std::max(allocatable_bytes(), kMinRequestBytes); }
+    // The same with half of the reserve. A flood of writes keeps the memory full, and that alone must not make one fail.
+    [[nodiscard]] static std::uint64_t free_bytes_for_write() {
+        return std::max(allocatable_bytes() / 2 + allocatable_with_reserve() / 2, kMinRequestBytes);
+    }
 };
 
 }  // namespace keel

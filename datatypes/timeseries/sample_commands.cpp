@@ -9,6 +9,7 @@
 #include <cmath>
 #include <cstdlib>
 
+#include "datatypes/command/growth.h"
 #include "datatypes/timeseries/creation.h"
 #include "datatypes/timeseries/replication.h"
 #include "datatypes/timeseries/rules/change.h"
@@ -221,10 +222,26 @@ Status require_madd_destinations(const Context& cx) {
     return {};
 }
 
+// Each sample adds a change for its series and for each of its rules, and may be propagated as a command of its own.
+Status check_madd_memory(const Context& cx) {
+    constexpr std::uint64_t kChangeBytes = 192;
+    constexpr std::uint64_t kPropagatedBytes = 512;
+    const std::span<const Bytes> arguments = cx.args.words();
+    if (arguments.size() < kManyArguments) return {};
+    std::uint64_t bytes = 0;
+    for (std::size_t i = 1; i < arguments.size(); i += kArgumentsPerSample) {
+        const Series* const series = peek_series(cx.db(), arguments[i]);
+        const std::size_t rules = series != nullptr && series->links() != nullptr ? series->links()->rules.size() : 0;
+        bytes += (1 + rules) * kChangeBytes + (cx.effects.heard() ? kPropagatedBytes : 0);
+    }
+    return check_write_memory(cx, bytes);
+}
+
 // TS.MADD key timestamp value [key timestamp value ...]
 Status ts_madd(Context& cx) {
     if (cx.args.left() % kArgumentsPerSample != 0) return errors::wrong_arity("ts.madd");
     KEEL_TRY(require_madd_destinations(cx));
+    KEEL_TRY(check_madd_memory(cx));
     cx.reply().array(cx.args.left() / kArgumentsPerSample);
     MaddProgress progress;
     while (cx.args.more()) {

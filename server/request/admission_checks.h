@@ -23,6 +23,7 @@
 #include "conf/settings/memory.h"
 #include "conf/settings/replication.h"
 #include "conf/settings/tier.h"
+#include "datatypes/command/growth.h"
 #include "protocol/base/memory_use.h"
 #include "server/acl/access_log.h"
 #include "server/acl/user.h"
@@ -327,24 +328,34 @@ struct KeyLoading {
 
 // ---- The server
 
+inline std::uint64_t bytes_for_many_arguments(const auto& server, const Call& call) {
+    return call.words.size() < kManyArguments ? 0 : bytes_for_arguments(call.words, server.core.effects.heard());
+}
+
 // A transaction or script is admitted as a whole, and should run to its end. But when its writes have also used up the
 // reserve of `memory-limit`, the alternative to refusing the rest is that the kernel kills the server.
 struct ProcessMemory {
     static constexpr Origin kOrigins = Origin::exec | Origin::script;
-    static bool applies_to(const Call& call) { return call.command->is(Flag::write); }
+    static bool applies_to(const Call& call) {
+        return call.command->is(Flag::write) ||
+               (call.command->is(Flag::may_replicate) && call.command->is(Flag::pubsub));
+    }
     template <Origin kOrigin>
-    static Verdict check(auto& /*server*/, Session& session, Request& request) {
+    static Verdict check(auto& server, Session& session, Request& request) {
         static constexpr ErrorText kNoReserve{
             "OOM the writes of this transaction or script do not fit in 'memory-limit'."};
         if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
+        // Subscribers are closed when a message does not fit, but the replication stream must take it.
+        if (!request.command().is(Flag::write) && !server.replicator.active()) return Verdict::pass;
         // The arguments of a script can name one long string many times. Those of a transaction are in memory already.
         std::uint64_t bytes = 0;
         if (kOrigin == Origin::script) {
             for (const Bytes word : request.call().words) bytes += word.size();
         }
         // The last of the reserve is for the reply.
-        return 2 * bytes + PoolRoom::kMinRequestBytes < allocatable_with_reserve() ? Verdict::pass
-                                                                                   : request.refuse(kNoReserve);
+        bytes = std::max(2 * bytes, bytes_for_many_arguments(server, request.call()));
+        return bytes + PoolRoom::kMinRequestBytes < allocatable_with_reserve() ? Verdict::pass
+                                                                               : request.refuse(kNoReserve);
     }
 };
 
@@ -355,7 +366,7 @@ struct MaxMemory {
     }
     static bool passes_simple(auto& server, const Session& /*session*/, const Call& call) {
         return !server.evictor.over_limit() && !server.compaction.catching_up() && !call.is_oversized &&
-               !server.memory_limit.delays_writers();
+               !server.memory_limit.delays_writers() && call.words.size() < kManyArguments;
     }
 
     static bool overfills_feed(auto& server, Request& request) {
@@ -414,6 +425,14 @@ struct MaxMemory {
         if (kOrigin == Origin::script) return check_script(server, request);
         if (kOrigin == Origin::exec) return check_queued(server, request);
         if (passes_simple(server, session, request.call())) return Verdict::pass;
+        const Verdict verdict = make_room<kOrigin>(server, session, request);
+        const bool is_too_large = verdict == Verdict::pass && !session.is_obeyed && request.command().is(Flag::write) &&
+                                  bytes_for_many_arguments(server, request.call()) > PoolRoom::free_bytes_for_write();
+        return is_too_large ? request.refuse(kNoMemoryForWrite) : verdict;
+    }
+
+    template <Origin kOrigin>
+    static Verdict make_room(auto& server, Session& session, Request& request) {
         const Need need = need_of(server, request);
         if (need == Need::no || (has(request.footprint.flags(), Flag::write) && belongs_on_other_voter(server)))
             return Verdict::pass;

@@ -7,6 +7,7 @@ import pytest
 
 from full_cache import AOF, CONFIG, LIMIT, MB, RANDOM, connect, fill_cache, fill_hash, is_oom, number, within_the_limit
 from keel import keel_only, wait_for
+from resp import Error
 
 pytestmark = keel_only
 
@@ -44,6 +45,33 @@ def test_one_element_that_does_not_fit_in_a_reply(start, words):
         wait_for(lambda: number(c, "memory", "memory_footprint") < 100 * MB, 30)
         with within_the_limit(server):
             assert is_oom(c(*words.split()))
+
+
+def many_fields(count):
+    return [word for i in range(count) for word in ("field:%d" % i, i)]
+
+
+def many_samples(count):
+    return [word for i in range(count) for word in ("series", 10 * i, 1.5)]
+
+
+@pytest.mark.parametrize("write", [
+    lambda count: ["HSETEX", "hash", "EX", 1000, "FIELDS", count, *many_fields(count)],
+    lambda count: ["TS.MADD", *many_samples(count // 3)],
+    lambda count: ["JSON.MERGE", "doc", "$", json.dumps({"member:%d" % i: i for i in range(count)})],
+], ids=["HSETEX", "TS.MADD", "JSON.MERGE"])
+def test_a_write_that_takes_far_more_than_its_request(start, write):
+    server = start({**CONFIG, **AOF})
+    with connect(server) as c:
+        c.pipeline([["JSON.SET", "doc", "$", json.dumps({"text": "x" * 5 * MB})], ["TS.CREATE", "series"]])
+        for rule in "min", "max", "sum", "avg":
+            c.pipeline([["TS.CREATE", rule], ["TS.CREATERULE", "series", rule, "AGGREGATION", rule, 10]])
+        fill_cache(c)
+        changes = number(c, "persistence", "rdb_changes_since_last_save")
+        with within_the_limit(server):
+            assert is_oom(c(*write(200_000)))
+        assert number(c, "persistence", "rdb_changes_since_last_save") - changes < 100  # evictions
+        assert not isinstance(c(*write(20_000)), Error)
 
 
 def test_many_random_members(start):

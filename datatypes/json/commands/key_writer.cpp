@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "datatypes/command/growth.h"
 #include "datatypes/extension/extension.h"
 #include "datatypes/json/merge_patch.h"
 #include "datatypes/json/path/budget.h"
@@ -18,6 +19,16 @@ bool is_met(Condition condition, bool exists) {
 }
 
 bool lacks_member(Node node, Bytes name) { return node.kind() == Kind::object && !node.find(name); }
+
+// Each member of a patch becomes a command. Its text is printed, kept, copied into that command, and into the stream.
+std::size_t bytes_to_propagate(Node patch) {
+    constexpr std::size_t kCommandBytes = 448;
+    constexpr std::size_t kTextCopies = 5;
+    if (patch.kind() != Kind::object) return kCommandBytes + kTextCopies * memory_of(patch);
+    std::size_t bytes = 0;
+    for (const Child& member : patch) bytes += kTextCopies * member.name.size() + bytes_to_propagate(member.value);
+    return bytes;
+}
 
 }  // namespace
 
@@ -71,6 +82,9 @@ Result<bool> KeyWriter::merge(const Path& path, Value patch) {
     targets.drop_repeats();
     KEEL_TRY(targets.check_depth(cx_, depth_of(patch.node())));
     KEEL_TRY(check_growth(cx_, document()->root(), targets.size() * memory_of(patch.node())));
+    if (records_effects_) {
+        KEEL_TRY(check_write_memory(cx_, targets.size() * bytes_to_propagate(patch.node())));
+    }
     const bool records_results =
         records_effects_ && (targets.has_nested() || !effects_.add_merge(document()->root(), targets, patch.node()));
     for (const Target& target : targets) changed_ |= merge_patch(*document(), target.location, patch.node());
