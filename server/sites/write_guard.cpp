@@ -57,8 +57,25 @@ Status WriteGuard::check(Footprint& footprint, bool has_begun) const {
     for (const Footprint::Step& step : footprint.steps()) {
         KEEL_TRY(check_step(step, must_finish));
     }
+    if (!has_begun && footprint.steps().size() > 1) {
+        KEEL_TRY(check_transaction_memory(footprint));
+    }
     const bool is_first_script_write = script.call != nullptr && !has_begun && has(footprint.flags(), Flag::write);
     return is_first_script_write ? check_first_script_write() : Status{};
+}
+
+// So that a transaction is refused as a whole. WriteRecorder would stop it halfway.
+Status WriteGuard::check_transaction_memory(Footprint& footprint) const {
+    RecordRoom room{deps_.settings.memory};
+    for (const Footprint::Step& step : footprint.steps()) {
+        const MergeRule& rule = rules_.of(*step.call->command);
+        const auto is_shared = [&](const KeyPosition& key) {
+            return deps_.keyspace.shared.contains(step.db, step.call->words[key.index]);
+        };
+        if (rule.merge <= Merge::nothing || std::ranges::none_of(step.keys, is_shared)) continue;
+        KEEL_TRY(room.add_write(rule, step.call->words));
+    }
+    return {};
 }
 
 // A script that declares a shared key is refused while it has changed nothing.

@@ -26,6 +26,7 @@ class WriteGuard {
   private:
     [[nodiscard]] Status check_step(const Footprint::Step& step, bool must_finish) const;
     [[nodiscard]] Status check_write(const Call& call, bool must_finish) const;
+    [[nodiscard]] Status check_transaction_memory(Footprint& footprint) const;
     [[nodiscard]] Status check_first_script_write() const;
     [[nodiscard]] Status check_capacity() const;
 

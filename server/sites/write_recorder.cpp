@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/sites/write_recorder.h"
 
-#include "conf/settings/memory.h"
 #include "datatypes/cold/store.h"
 #include "datatypes/command/value_replication.h"
 #include "datatypes/set/set.h"
 #include "datatypes/zset/zset.h"
 #include "protocol/base/number.h"
-#include "replication/sites/record_memory.h"
 
 namespace keel::sites {
 
@@ -32,25 +30,8 @@ zset::Ranks ranks_to_remove(Merge merge, const zset::ZSetView& set, std::span<co
     return {merge == Merge::pop_min ? 0 : set.size() - count, count};
 }
 
-// The other sites must be able to merge the record, too. They make room for it, but only within their limit.
-Status check_record_memory(const Memory& settings, std::uint64_t record_bytes, std::uint64_t changes) {
-    static constexpr ErrorText kTooLarge{
-        "OOM The write to shared keys needs more memory than is free within 'memory-limit'. Change less at a time"};
-    const std::uint64_t bytes = record_memory_bytes(record_bytes, changes);
-    if (bytes <= PoolRoom::kMinRequestBytes || settings.limit_bytes == 0) return {};
-    return bytes <= std::min(allocatable_bytes(), settings.limit_bytes / 2) ? Status{} : Status{kTooLarge};
-}
-
-// Each argument, or each pair of them, can become a change.
-Status check_request_memory(const Memory& settings, const MergeRule& rule, std::span<const Bytes> arguments) {
-    std::uint64_t bytes = 0;
-    for (const Bytes argument : arguments) bytes += argument.size();
-    const bool has_pairs = rule.merge == Merge::put_members && rule.type != CellType::set;
-    return check_record_memory(settings, bytes, arguments.size() / (has_pairs ? 2 : 1));
-}
-
 // The members that a command is about to remove without naming them, or propagating their names.
-Result<std::vector<std::string>> unnamed_members(const Keyspace& keyspace, const Memory& settings, const Entry* entry,
+Result<std::vector<std::string>> unnamed_members(const Keyspace& keyspace, RecordRoom& room, const Entry* entry,
                                                  Merge merge, std::span<const Bytes> arguments) {
     std::vector<std::string> members;
     const Type type = merge == Merge::pop_random ? Type::set : Type::zset;
@@ -59,8 +40,7 @@ Result<std::vector<std::string>> unnamed_members(const Keyspace& keyspace, const
     const auto check_memory = [&](std::uint64_t count, std::uint64_t total) {
         constexpr std::uint64_t kMemberOverheadBytes = 16;
         const std::uint64_t member_bytes = type_ops(type).memory(value.get()) / total;
-        return check_record_memory(settings, count * (member_bytes - std::min(member_bytes, kMemberOverheadBytes)),
-                                   count);
+        return room.add(count * (member_bytes - std::min(member_bytes, kMemberOverheadBytes)), count);
     };
     if (type == Type::zset) {
         const zset::ZSetView set{value.get()};
@@ -91,7 +71,10 @@ void WriteRecorder::prefetch(std::span<Call* const> calls) const {
 
 Status WriteRecorder::run(Context& cx, const Session& session, const Call& call, absl::FunctionRef<Status()> handler) {
     const bool is_request = client_ == nullptr;
-    if (is_request) client_ = &session;
+    if (is_request) {
+        client_ = &session;
+        room_.clear();
+    }
     if (call.command->is(Flag::admin) && client_ == &session) commit();  // invariant 1
     if (call.command->is(Flag::runs_script)) script_ = {&call, session.db_index};
     const MergeRule& rule = rules_.of(*call.command);
@@ -140,11 +123,10 @@ Status WriteRecorder::run_write(const MergeRule& rule, const Call& call, absl::F
     if (rule.merge <= Merge::deletion) return run_on_whole_keys(rule, call, handler);
     const Bytes key = call.words[1];
     if (!deps_.keyspace.shared.has_prefix(key)) return handler();
-    KEEL_TRY(check_request_memory(deps_.settings.memory, rule, call.words));
+    KEEL_TRY(room_.add_write(rule, call.words));
     const Entry* const before = remove_if_expired(key);
     const bool has_existed = before != nullptr;
-    KEEL_TRY(const auto removed,
-             unnamed_members(deps_.keyspace, deps_.settings.memory, before, rule.merge, call.words));
+    KEEL_TRY(const auto removed, unnamed_members(deps_.keyspace, room_, before, rule.merge, call.words));
     const std::uint64_t dirty = deps_.effects.dirty();
     KEEL_TRY(handler());
     const Write write{rule, call.words, stored_entry(deps_.keyspace, key), !has_existed,
@@ -177,7 +159,7 @@ Status WriteRecorder::run_on_whole_keys(const MergeRule& rule, const Call& call,
     static_cast<void>(call.command->find_keys(call.words, keys_));  // the handler reports a syntax error
     const auto is_shared = [&](const KeyPosition& position) { return shared.has_prefix(call.words[position.index]); };
     if (std::ranges::any_of(keys_.all(), is_shared)) {
-        KEEL_TRY(check_request_memory(deps_.settings.memory, rule, call.words));
+        KEEL_TRY(room_.add_write(rule, call.words));
     }
     for (const KeyPosition& position : keys_.all()) {
         if (is_shared(position)) remove_if_expired(call.words[position.index]);

@@ -17,6 +17,7 @@
 #include "server/session/call.h"
 #include "server/sites/local_site.h"
 #include "server/sites/merge_rules.h"
+#include "server/sites/record_room.h"
 #include "server/sites/shared_data.h"
 
 namespace keel::sites {
@@ -68,6 +69,7 @@ class WriteRecorder {
     bool may_divide_ = false;        // the running command may give several records
     std::size_t removal_count_ = 0;  // of the running command
     KeyList keys_;
+    RecordRoom room_{deps_.settings.memory};  // of the running request
 };
 
 }  // namespace keel::sites
