@@ -15,6 +15,10 @@ namespace {
 
 constexpr std::size_t kWindow = 256 * 1024;  // stays in a processor's second cache
 constexpr std::size_t kLeastWindow = 1024;
+constexpr std::size_t kMaxKeptWindow = std::size_t{8} << 20;
+
+// An incomplete command is parsed again after each read, so the reads grow with it.
+std::size_t read_bytes_after(std::size_t left) { return std::max(kWindow, left / 8); }
 // Redis reads lines of up to 1023 bytes, so longer ones are in no file that it wrote.
 constexpr std::size_t kMostAnnotation = 64 * 1024;
 constexpr std::size_t kMostSeal = 64;  // bytes: "#KEEL-END:", two numbers of 16 digits, the chain
@@ -292,30 +296,28 @@ void LogReader::keep_good_chain() {
     good_chain_ = chain_;
 }
 
-// The old buffer is freed between the copy and the read.
+// A window that has grown is read in parts, so that it holds little besides the command. The old one is freed before the read.
 std::uint64_t LogReader::refill_bytes() const {
     const std::uint64_t left = end_ - at_;
-    if (left <= room_ / 2) return 0;
-    const std::uint64_t filled = std::min<std::uint64_t>(2 * room_, size_ - here());
-    return std::max(left, filled - std::min<std::uint64_t>(filled, end_));
+    return left > room_ / 2 ? left : room_ > kWindow ? read_bytes_after(left) : 0;
 }
 
 void LogReader::refill() {
     if (bad_ != Found::command) return;
     hash_up_to_here();
     const std::size_t left = end_ - at_;
-    if (left > room_ / 2) {
-        room_ *= 2;
-        auto larger = std::make_unique_for_overwrite<char[]>(room_);
-        std::memcpy(larger.get(), window_.get() + at_, left);
-        window_ = std::move(larger);
+    if (left > room_ / 2 || (room_ > kMaxKeptWindow && left < room_ / 8)) {
+        room_ = left > room_ / 2 ? 2 * room_ : std::max(kWindow, 4 * left);
+        auto resized = std::make_unique_for_overwrite<char[]>(room_);
+        std::memcpy(resized.get(), window_.get() + at_, left);
+        window_ = std::move(resized);
     } else if (at_ > 0) {
         std::memmove(window_.get(), window_.get() + at_, left);
     }
     base_ += at_;
     at_ = hashed_ = 0;
     end_ = left;
-    const std::uint64_t most = std::min<std::uint64_t>(room_ - end_, size_ - (base_ + end_));
+    const std::uint64_t most = std::min<std::uint64_t>({room_ - end_, read_bytes_after(left), size_ - (base_ + end_)});
     auto got = file_->read({window_.get() + end_, static_cast<std::size_t>(most)});
     if (!got) {
         if (is_corruption(got.error())) corruption_ = got.error();

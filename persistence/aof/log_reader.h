@@ -69,7 +69,7 @@ class LogReader {
     [[nodiscard]] Found next(ArgumentList& words);
     // Reads on; views that next() gave are dead. After it, next() again: it reports an error.
     void refill();
-    // The memory that refill() will take. Above 0 only in a command that is larger than the buffer.
+    // The memory that refill() will take. Above 0 only once a command was larger than the buffer.
     [[nodiscard]] std::uint64_t refill_bytes() const;
 
     [[nodiscard]] const Request& request() const { return parser_.request(); }

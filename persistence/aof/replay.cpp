@@ -175,7 +175,9 @@ Status Replay::change_author() {
 }
 
 Status Replay::require_room(std::uint64_t bytes) {
-    return load_room_ != nullptr ? load_room_->require(bytes) : Status{};
+    if (load_room_ == nullptr || load_room_->fits(bytes)) return {};
+    if (make_room_) make_room_();
+    return load_room_->require(bytes);
 }
 
 Status Replay::apply() {

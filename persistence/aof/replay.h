@@ -49,7 +49,11 @@ class Replay {
 
     void set_failure_handler(FailureHandler handler) { on_failure_ = std::move(handler); }
     // The replay then fails before the buffer for a large command, or the copy of its arguments, exceeds the memory limit.
-    void set_load_room(LoadRoom& room) { load_room_ = &room; }
+    // `make_room` runs between commands, before a refusal.
+    void set_load_room(LoadRoom& room, std::function<void()> make_room = {}) {
+        load_room_ = &room;
+        make_room_ = std::move(make_room);
+    }
 
     // Goes on for about `budget` bytes of the log. True: all is loaded.
     [[nodiscard]] Result<bool> step(std::uint64_t budget);
@@ -94,6 +98,7 @@ class Replay {
     Preamble preamble_;
     FailureHandler on_failure_;
     LoadRoom* load_room_ = nullptr;
+    std::function<void()> make_room_;
     const Clock& clock_;
     std::vector<LogFile> files_;
     bool has_base_;

@@ -148,7 +148,7 @@ Result<aof::Chain> AppendLog::replay(const aof::Folder& folder, const aof::Manif
     LoadRoom room = deps_.snapshots.make_load_room();
     LogApplier applier{deps_.replay, &room};
     aof::Replay replay{folder, manifest, deps_.settings.aof.load_truncated, applier, preamble, deps_.clock};
-    replay.set_load_room(room);
+    replay.set_load_room(room, [&applier] { applier.close_holes(); });
     failed_commands_ = 0;
     replay.set_failure_handler([this](Bytes file, std::uint64_t offset, Bytes text) {
         if (++failed_commands_ <= kMaxLoggedFailures)

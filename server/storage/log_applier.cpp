@@ -12,6 +12,7 @@
 #include "conf/settings/snapshot.h"
 #include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
+#include "datatypes/command/growth.h"
 #include "datatypes/command/registry.h"
 #include "datatypes/keyspace/compactor.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -274,22 +275,25 @@ Status CommandApplier::run_queue() {
 }
 
 // Defragmentation needs some room itself, so it runs before the limit is reached. Values can move only between commands.
-Status LogApplier::require_room(const Call& call) {
-    constexpr std::int64_t kLookBytes = std::int64_t{256} << 10;
-    constexpr std::int64_t kArgumentOverheadBytes = 16;
-    for (const Bytes word : call.words) bytes_until_look_ -= std::ssize(word) + kArgumentOverheadBytes;
-    if (bytes_until_look_ <= 0) [[unlikely]] {
-        const std::uint64_t margin = replay_.settings.memory.limit_bytes / 16;
-        const bool is_in_vain = !room_->fits(margin) && !close_holes();
-        bytes_until_look_ = is_in_vain ? static_cast<std::int64_t>(margin) : kLookBytes;
-    }
+void LogApplier::make_room_for(const Call& call) {
+    constexpr std::int64_t kLookBytes = std::int64_t{1} << 20;
+    constexpr std::uint64_t kCopies = 6;  // a parser's, at worst
+    const std::uint64_t bytes = bytes_for_arguments(call.words, /*is_propagated=*/false);
+    bytes_until_look_ -= static_cast<std::int64_t>(bytes);
+    if (bytes_until_look_ > 0) [[likely]]
+        return;
+    const std::uint64_t margin = replay_.settings.memory.limit_bytes / 16;
+    const bool is_in_vain = !room_->fits(margin + kCopies * bytes) && !close_holes();
+    bytes_until_look_ = is_in_vain ? static_cast<std::int64_t>(margin / 2) : kLookBytes;
+}
+
+Status LogApplier::require_room() {
     if (room_->fits(0)) [[likely]]
         return {};
     close_holes();
     return room_->require(0);
 }
 
-// The server that wrote the AOF has defragmented meanwhile. Returns true if that has freed a useful amount of memory.
 bool LogApplier::close_holes() {
     constexpr std::int64_t kStepUs = 5000;
     constexpr std::uint64_t kUsefulBytes = std::uint64_t{1} << 20;
@@ -312,12 +316,13 @@ Status LogApplier::run(Call& call) {
         return {};
     if (limits_peer_rules_to_geo_) [[unlikely]]
         session_.replays_peer = call.command->spec().group == Group::geo;
+    if (room_ != nullptr) make_room_for(call);
     const std::uint64_t errors_before = session_.reply.errors_written();
     replay_.executor.replay(session_, call);
     if (replay_.keyspace.cold_store != nullptr) replay_.keyspace.cold_store->make_room_now();
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
-        return room_ != nullptr ? require_room(call) : Status{};
+        return room_ != nullptr ? require_room() : Status{};
     if (free_memory_for_retry() || (has_lacked_memory() && room_ != nullptr && close_holes())) return run(call);
     // The command is valid, so skipping it would lose a write.
     if (has_lacked_memory()) return Error{describe_failure(call)};

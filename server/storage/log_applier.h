@@ -87,11 +87,14 @@ class LogApplier final : public CommandApplier {
 
     void set_author(Author author) override;
 
+    // Defragments, as the server that wrote the AOF has done. Returns true if that has freed a useful amount of memory.
+    bool close_holes();
+
   private:
     Status run(Call& call) override;
 
-    Status require_room(const Call& call);
-    bool close_holes();
+    void make_room_for(const Call& call);
+    Status require_room();
 
     std::int64_t bytes_until_look_ = 0;  // for holes
     LoadRoom* room_;

@@ -108,6 +108,16 @@ def test_an_aof_loads_after_large_values_have_evicted_small_ones(start):
         assert c("DBSIZE") == keys < 600_000
 
 
+def test_an_aof_loads_after_large_values_were_written_to_a_full_cache(start):
+    server = start({**CONFIG, **AOF, "memory-limit": 2 * LIMIT})
+    with connect(server) as c:
+        fill_cache(c)
+        for i in range(3):
+            assert c("SET", i, RANDOM.randbytes(18 * MB)) == "OK"
+    with connect(server.restart()) as c:
+        assert [c("STRLEN", i) for i in range(3)] == [18 * MB] * 3
+
+
 def test_a_backlog_that_exceeds_the_pool(start):
     primary = start({**group.QUICK, **CONFIG})
     with connect(primary) as c:
@@ -140,6 +150,7 @@ def test_a_write_to_shared_keys_that_does_not_fit(start):
         assert is_oom(full("SET", "s:string", bytes(12 * MB)))
         assert is_oom(full("SADD", "s:set", *range(250_000)))
         assert is_oom(full("ZREMRANGEBYRANK", "s:zset", 1, -1))
+        assert is_oom(full.c.pipeline([["MULTI"], *[["SET", "s:string", bytes(100_000)]] * 100, ["EXEC"]])[-1])
     assert (full("EXISTS", "s:string", "s:set"), full("ZCARD", "s:zset")) == (0, 250_000)
     assert full("ZREMRANGEBYRANK", "s:zset", 0, 999) == 1000
 
