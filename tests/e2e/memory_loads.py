@@ -449,7 +449,9 @@ def full_resync(target):
     replica = target.servers[1]
     c = target.client(replica)
     for _ in range(2):
-        write(c, [("REPLICAOF", "NO", "ONE"), ("SET", "diverged", 1), ("REPLICAOF", *primary)])
+        write(c, [("REPLICAOF", "NO", "ONE")])
+        wait_for(lambda: replication(replica)["role"] == "master", 60)  # it first applies the stream that it has buffered
+        write(c, [("SET", "diverged", 1), ("REPLICAOF", *primary)])
         flood(target, target.limit_bytes // 2)
         linked(replica, seconds=120)
 

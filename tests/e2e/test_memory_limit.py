@@ -42,7 +42,8 @@ def all_cases():
         for deployment in load.deployments:
             yield deployment, [name], *(THREE_QUARTERS if deployment == "single" else AUTOMATIC)
         # Without a maxmemory, a full cache leaves no pool for forty uploads at once, and some of their clients are closed.
-        if load.writes and "single" in load.deployments and name != "prompt_uploads":
+        # The tier needs one.
+        if load.writes and "single" in load.deployments and name not in ("prompt_uploads", "cold_reads"):
             yield "single", [name], 192, "0"
     for seed in range(ROUNDS):
         for deployment in GENERAL:
