@@ -121,7 +121,10 @@ bool MemoryAccounts::has_room_for_connection() const {
     const ClientSet& clients = server_.clients;
     if (clients.count() < kAlwaysAccepted) return true;
     const std::uint64_t bytes = clients.idle_bytes() + clients.count() * kKernelBytesPerSocket;
-    return bytes < server_.keyspace.pool.size_bytes / 2 || !guard.restrictions().gives_back;
+    // An idle connection is never closed for memory, so only eviction could make up for too many.
+    const std::uint64_t pool = server_.keyspace.pool.size_bytes;
+    const MemoryGuard::Restrictions& now = guard.restrictions();
+    return !now.gives_back || bytes < (now.pauses_output ? pool / 4 : pool / 2);
 }
 
 // ---- The footprint
