@@ -329,7 +329,7 @@ struct KeyLoading {
 // ---- The server
 
 inline std::uint64_t bytes_for_many_arguments(const auto& server, const Call& call) {
-    return call.words.size() < kManyArguments ? 0 : bytes_for_arguments(call.words, server.core.effects.heard());
+    return call.words.size() < kManyArguments ? 0 : bytes_for_arguments(call.words, server.effects.heard());
 }
 
 // A transaction or script is admitted as a whole, and should run to its end. But when its writes have also used up the

@@ -2,8 +2,6 @@
 """What a full cache sends to or receives from its files and other servers keeps `memory-limit`."""
 import re
 
-import pytest
-
 import clusters
 import group
 import site_harness

@@ -90,7 +90,7 @@ def requests_by_type(port: int, elements: int) -> dict[str, list[tuple[str, Form
     docs: Docs = json.loads(subprocess.check_output(["redis-cli", "-p", str(port), "--json", "COMMAND", "DOCS"]))
     for command in list(docs.values()):
         docs.update(command.get("subcommands", {}))
-    requests = defaultdict(list)
+    requests: dict[str, list[tuple[str, Form]]] = defaultdict(list)
     for name, command in sorted(docs.items()):
         forms = [form for candidates in forms_of_sequence(command.get("arguments", [])) for form in candidates if KEY in form]
         for kind in GENERIC_TYPES if command["group"] == "generic" else (command["group"],):

@@ -83,6 +83,7 @@ struct FakeServer {
     test::CommandRunner data;
     const SettingsView& settings = data.settings;
     Keyspace& keyspace = data.keyspace;
+    Effects effects;
     Pause pause;
     Role role;
     bool loads_keys = false;
