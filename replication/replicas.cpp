@@ -642,13 +642,10 @@ std::uint64_t Replicas::lowest_offset() const {
 
 std::uint64_t Replicas::held_bytes() const {
     const std::uint64_t end = backlog_.end();
-    const std::uint64_t size = std::min(settings_.replication.backlog_bytes, max_kept_bytes_);
+    const std::uint64_t size =
+        std::min(settings_.replication.backlog_bytes, settings_.replication.max_kept_backlog_bytes);
     const std::uint64_t wanted_from = end - std::min(end, size);
     return wanted_from - std::min(wanted_from, lowest_offset());
-}
-
-void Replicas::stop_backlog_growth(std::uint64_t min_bytes) {
-    if (max_kept_bytes_ == UINT64_MAX) max_kept_bytes_ = std::max(backlog_.end() - backlog_.first(), min_bytes);
 }
 
 bool Replicas::drop_for_memory() {
@@ -657,8 +654,8 @@ bool Replicas::drop_for_memory() {
     Replica* first = nullptr;
     for (const auto& replica : replicas_) {
         const bool holds_memory =
-            needs_stream(*replica) &&
-            end - replica->offset > std::min(settings_.replication.backlog_bytes, max_kept_bytes_);
+            needs_stream(*replica) && end - replica->offset > std::min(settings_.replication.backlog_bytes,
+                                                                       settings_.replication.max_kept_backlog_bytes);
         if (holds_memory && (first == nullptr || rank(*replica) < rank(*first))) first = &*replica;
     }
     if (first == nullptr) return false;
@@ -692,7 +689,7 @@ void Replicas::limit_backlog() {
         const bool is_too_far = limit.hard_bytes != 0 && end - *reserved_offset_ > limit.hard_bytes;
         if (is_too_far || now_us - reserved_us_ > kMaxReservationUs) reserved_offset_.reset();
     }
-    const std::uint64_t kept_from = end - std::min({end, size, max_kept_bytes_});
+    const std::uint64_t kept_from = end - std::min({end, size, settings_.replication.max_kept_backlog_bytes});
     const std::uint64_t needed_from = std::min({kept_from, lowest_offset(), reserved_offset_.value_or(end)});
     backlog_.drop_before(needed_from);
     if (needed_from == kept_from) backlog_.shorten_first_argument(kept_from);  // not again and again while it is sent

@@ -244,9 +244,6 @@ class Replicas {
     [[nodiscard]] std::uint64_t held_bytes() const;
     // Disconnects the one that is furthest behind, and a voter only if no other holds memory. False if none does.
     bool drop_for_memory();
-    // While memory is short, the backlog keeps no more for partial resyncs than it has now, or than `min_bytes`.
-    void stop_backlog_growth(std::uint64_t min_bytes);
-    void resume_backlog_growth() { max_kept_bytes_ = UINT64_MAX; }
 
     struct Figures {
         std::uint64_t full = 0;     // synchronisations with a snapshot
@@ -315,7 +312,6 @@ class Replicas {
     std::string mark_;                // ends the snapshot for those who take marks
     std::int64_t full_since_us_ = 0;  // since then a replica that does not read holds the snapshot up; 0: none does
     std::int64_t soft_since_us_ = 0;  // since then they hold more than the soft limit
-    std::uint64_t max_kept_bytes_ = UINT64_MAX;
     std::int64_t ticked_us_ = 0;
     std::int64_t pinged_us_ = 0;
     std::int64_t waved_us_ = 0;  // replicas that wait for a snapshot were last sent a sign of life

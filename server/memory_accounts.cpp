@@ -222,10 +222,11 @@ void MemoryAccounts::restrict(const MemoryGuard::Restrictions& restrictions) {
     server_.scripting->scripts.set_max_evaluated_bytes(pool / 32);
     server_.call_logs.set_max_bytes(pool / 16);
     server_.clients.set_pool(pool, restrictions.pauses_output);
-    if (restrictions.pauses_output)
-        server_.replicator.node().replicas().stop_backlog_growth(pool / 8);
-    else if (!restrictions.gives_back)
-        server_.replicator.node().replicas().resume_backlog_growth();
+    const repl::Backlog& backlog = server_.replicator.node().backlog();
+    std::uint64_t& max_backlog = server_.config.edit(server_.settings.replication).max_kept_backlog_bytes;
+    if (restrictions.pauses_output && max_backlog == UINT64_MAX)
+        max_backlog = std::max(backlog.end() - backlog.first(), pool / 8);
+    if (!restrictions.gives_back) max_backlog = UINT64_MAX;
     // The next iteration resumes a replication stream that has waited.
     if (server_.memory_limit.delays_writers() && !restrictions.delays_writers) server_.poller.post([] {});
     server_.memory_limit.set_delays_writers(restrictions.delays_writers);

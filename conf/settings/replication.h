@@ -52,6 +52,8 @@ struct Replication {
     std::int32_t ping_period_s = 10;
     std::int32_t verify_interval_s = 0;  // 0: off
     std::uint64_t backlog_bytes = 1ULL << 20;
+    // Not a setting: the memory guard lowers it to stop the backlog's growth while memory is short.
+    std::uint64_t max_kept_backlog_bytes = UINT64_MAX;
     std::int64_t backlog_ttl_s = 3600;
     std::int32_t min_replicas_to_write = 0;
     std::int32_t min_replicas_max_lag_s = 10;
