@@ -323,7 +323,14 @@ Status LogApplier::run(Call& call) {
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
         return room_ != nullptr ? require_room() : Status{};
-    if (free_memory_for_retry() || (has_lacked_memory() && room_ != nullptr && close_holes())) return run(call);
+    if (free_memory_for_retry()) return run(call);
+    // Only once, because each attempt leaves holes of its own.
+    if (has_lacked_memory() && room_ != nullptr && !std::exchange(is_retry_, true)) {
+        close_holes();
+        Status retried = run(call);
+        is_retry_ = false;
+        return retried;
+    }
     // The command is valid, so skipping it would lose a write.
     if (has_lacked_memory()) return Error{describe_failure(call)};
     if (session_.reply.last_error().starts_with("IOERR")) return Error{describe_failure(call)};

@@ -97,6 +97,7 @@ class LogApplier final : public CommandApplier {
     Status require_room();
 
     std::int64_t bytes_until_look_ = 0;  // for holes
+    bool is_retry_ = false;
     LoadRoom* room_;
     bool limits_peer_rules_to_geo_ = false;
 };
