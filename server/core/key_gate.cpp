@@ -168,7 +168,9 @@ bool KeyGate::has_work() const {
 }
 
 bool KeyGate::keeps(std::uint64_t session_id, Hold& hold, std::int64_t now_us) {
-    if (!hold.is_done() && !has_timed_out(*hold.loads[hold.done])) return true;
+    // After a failure the request gets an error, so its other loads must not wait for memory one by one.
+    const auto has_failed = [&hold] { return hold.done != 0 && !hold.loads[hold.done - 1]->status; };
+    if (!hold.is_done() && !has_timed_out(*hold.loads[hold.done]) && !has_failed()) return true;
     const Session* const session = sessions_.find(session_id);
     if (session == nullptr) return false;
     if (hold.resumed_us == 0) {

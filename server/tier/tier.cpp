@@ -120,7 +120,10 @@ Status Tier::run(Context& cx, const Call& call) {
         const auto key_at = static_cast<std::size_t>(call.command->first_key());
         written_db_ = cx.db().index();
         written_key_ = key_at < call.words.size() ? call.words[key_at] : Bytes{};
-        if (loaded_bytes() - loaded_before_work_ > max_promotion_excess(shared_.settings)) make_room();
+        if (loaded_bytes() - loaded_before_work_ > max_promotion_excess(shared_.settings)) {
+            make_room();
+            tier::return_freed_pages();  // the memory guard does not look before the transaction has ended
+        }
     }
     if (shared_.settings.process.import_mode || is_replay_or_import(*cx.caller)) ++shared_.load_steps;
     const bool was_applying = is_applying_;  // of the script that calls this command
