@@ -39,9 +39,12 @@ void InboundLink::poll_server(std::size_t index, const Site& site, std::int64_t 
     }
     if (!*reply) return;
     const std::uint64_t frame_bytes = declared_bytes(**reply).value_or(0);
+    // A zstd block of four bytes gives at most 128 KB. A frame that declares more is corrupt, and must not wait for memory.
+    constexpr std::uint64_t kMaxExpansion = 32'768;
     const std::int64_t stall_s = stall_seconds(frame_bytes);
     servers_[index].sent_large_frame = stall_s > 0;
-    if (!has_memory(record_memory_bytes(frame_bytes, 0)) || (stall_s > 0 && !stalls_.may_stall(stall_s))) {
+    if (!has_memory(record_memory_bytes(std::min(frame_bytes, kMaxExpansion * (*reply)->size()), 0)) ||
+        (stall_s > 0 && !stalls_.may_stall(stall_s))) {
         servers_[index].frame = *std::move(reply);
         servers_[index].retry_us = now_us + StallAnnouncer::kRetryUs;
         return;
