@@ -16,6 +16,7 @@
 #include "server/cluster/cluster_node.h"
 #include "server/script/scripting.h"
 #include "server/server.h"
+#include "server/tier/tier.h"
 
 namespace keel {
 
@@ -43,7 +44,7 @@ MemoryAccounts::MemoryAccounts(Server& server) : guard(*this, server.settings.me
 std::uint64_t MemoryAccounts::data_bytes() const {
     const Namespaces* const accounts = server_.keyspace.accounts();
     if (accounts == nullptr) return bytes_besides_keys() + estimated_key_bytes();
-    const std::uint64_t live = bytes_besides_keys() + accounts->bytes();
+    const std::uint64_t live = bytes_besides_keys() + excess_over(accounts->bytes(), cold::usage.read_excess_bytes);
     // The Evictor waits for these instead of evicting. Their figure is only an upper bound.
     const std::uint64_t freeing = server_.keyspace.bytes_being_freed();
     return freeing == 0 ? live : live + std::min(freeing, excess_over(used_memory(), live));
@@ -210,7 +211,7 @@ MemoryGuard::Holders MemoryAccounts::holders() const {
     return {.client_bytes = use.client_buffers + socket_bytes_,
             .replica_bytes = server_.replicator.node().replicas().held_bytes(),
             .draining_bytes = std::min(use.aof, server_.append_log.memory_bytes(/*only_draining=*/true)) +
-                              use.long_reads + child_.own_bytes,
+                              use.long_reads + child_.own_bytes + (server_.tier ? server_.tier->awaited_bytes() : 0),
             .hole_bytes = server_.compaction.running() ? holes : 0,
             .freeing_bytes = server_.keyspace.bytes_being_freed()};
 }

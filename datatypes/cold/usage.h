@@ -34,6 +34,8 @@ class Usage {
     Total disk;
     std::atomic<std::uint64_t> large_keys{};    // of any of these
     std::atomic<std::uint64_t> buffer_bytes{};  // see persistence/tier/uncounted_bytes.h
+    // Of the values that reads have made hot above maxmemory. It counts for the pool until others were cooled instead.
+    std::uint64_t read_excess_bytes = 0;
     std::array<std::atomic<std::uint64_t>, kCodecCount> blobs_by_codec{};
 
     [[nodiscard]] std::uint64_t keys() const { return uncompressed.keys + compressed.keys + disk.keys; }

@@ -99,6 +99,14 @@ bool LargeLoads::work() {
     return check_timeout() || has_changed || (lacking_bytes_ != 0 && !was_lacking);
 }
 
+std::uint64_t LargeLoads::held_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& load : loads_) {
+        if (load->built && load.use_count() > 1) bytes += load->built->memory.bytes();
+    }
+    return bytes;
+}
+
 // Returns true if a load is done.
 bool LargeLoads::start_next() {
     constexpr std::int64_t kMaxBudgetWaitUs = 500'000;
@@ -106,12 +114,8 @@ bool LargeLoads::start_next() {
     if (running_ || next == loads_.end()) return false;
     // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): it may be erased from the list
     const std::shared_ptr<Load> load = *next;
-    std::uint64_t held_bytes = 0;
-    for (const auto& other : loads_) {
-        if (other->built && other.use_count() > 1) held_bytes += other->built->memory.bytes();
-    }
     const std::int64_t now_us = shared_.clock.steady_us();
-    if (held_bytes <= max_request_load_bytes(shared_.settings)) {
+    if (held_bytes() <= max_request_load_bytes(shared_.settings)) {
         over_budget_us_ = 0;
         if (has_room_for(*load)) submit(load, loadable_bytes());
     } else if (over_budget_us_ == 0) {
@@ -130,12 +134,20 @@ std::uint64_t LargeLoads::loadable_bytes() const { return saturating_minus(alloc
 bool LargeLoads::has_room_for(Load& load) {
     constexpr std::int64_t kMaxWaitUs = 10'000'000;
     constexpr std::int64_t kMaxIdleWaitUs = 2'000'000;
+    constexpr std::int64_t kMinHoardingUs = 500'000;
+    constexpr std::uint64_t kCooledBytesPerUs = 100;
+    const std::uint64_t held = held_bytes();
+    if (held <= shared_.keyspace.pool.size_bytes / 4) hoarding_since_us_ = 0;
     if (load.needed_bytes <= loadable_bytes()) return true;
     const std::int64_t now_us = shared_.clock.steady_us();
+    // A request for many values would otherwise wait for each in turn, and all other loads behind it.
+    if (hoarding_since_us_ == 0) hoarding_since_us_ = now_us;
+    const bool has_hoarded =
+        now_us - hoarding_since_us_ > kMinHoardingUs + static_cast<std::int64_t>(held / kCooledBytesPerUs);
     if (load.waits_since_us == 0) load.waits_since_us = load.progress_us = now_us;
     if (cooling_bytes_() != 0 || unfreed_bytes != 0) load.progress_us = now_us;
     const std::uint64_t lacking = saturating_minus(load.needed_bytes, allocatable_bytes());
-    if (lacking > shared_.settings.memory.max_bytes || now_us - load.progress_us > kMaxIdleWaitUs ||
+    if (has_hoarded || lacking > shared_.settings.memory.max_bytes || now_us - load.progress_us > kMaxIdleWaitUs ||
         now_us - load.waits_since_us > kMaxWaitUs) {
         refuse(load);
     } else {
@@ -146,6 +158,7 @@ bool LargeLoads::has_room_for(Load& load) {
 }
 
 void LargeLoads::refuse(Load& load) {
+    hoarding_since_us_ = 0;
     load.is_done = load.is_refused = true;
     load.status = kNoMemoryForColdValues;
 }

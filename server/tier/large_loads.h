@@ -11,7 +11,8 @@
 //   2. A result does not count against maxmemory until its value becomes hot.
 //   3. No prefetch starts while the unused results exceed max_request_load_bytes().
 //   4. A client's load takes no more than the free memory. If it needs more, it waits while the tier cools other values,
-//      and fails when that frees nothing more. The loads of a replayed command have no limit.
+//      and fails when that frees nothing more, or soon if its request holds much already. The loads of a replayed command
+//      have no limit.
 #pragma once
 
 #include <functional>
@@ -45,6 +46,8 @@ class LargeLoads {
     bool work();
     // A load is allocating memory.
     [[nodiscard]] bool is_busy() const { return running_ && !is_overdue_; }
+    // The results that wait for their requests.
+    [[nodiscard]] std::uint64_t held_bytes() const;
     // What the next load needs beyond the free memory.
     [[nodiscard]] std::uint64_t lacking_bytes() const { return lacking_bytes_; }
 
@@ -78,7 +81,7 @@ class LargeLoads {
     bool start_next();
     [[nodiscard]] std::uint64_t loadable_bytes() const;
     bool has_room_for(Load& load);
-    static void refuse(Load& load);
+    void refuse(Load& load);
     void submit(const std::shared_ptr<Load>& load, std::uint64_t max_bytes);
     Status build(const Load& load, const Encodings& encodings, std::uint64_t max_bytes, Built& built);
     void complete(Load& load, const Status& status);
@@ -90,7 +93,8 @@ class LargeLoads {
     Loads loads_;  // in the order of their requests
     std::shared_ptr<Load> running_;
     std::unique_ptr<Built> building_;
-    std::int64_t over_budget_us_ = 0;  // since when; 0 if it is not
+    std::int64_t over_budget_us_ = 0;     // since when; 0 if it is not
+    std::int64_t hoarding_since_us_ = 0;  // since when loads lack room while held_bytes() is large; or 0
     std::uint64_t lacking_bytes_ = 0;
     bool is_overdue_ = false;
     WarningLimit warnings_;

@@ -26,6 +26,7 @@ struct Pressure {
     std::int64_t cold_bytes = 0;     // the part that cooling cannot free: entries, and blobs unless they can go to disk
     std::int64_t pending_bytes = 0;  // the part that is being compressed or written
     std::int64_t lacking_bytes = 0;  // for loading a large value within `memory-limit`
+    std::int64_t owed_bytes = 0;     // cold::Usage::read_excess_bytes, which used_bytes excludes
     std::int64_t hot_percent = 0;
     std::int64_t disk_free_bytes = INT64_MAX;  // after the pending writes
     bool is_log_full = false;                  // whatever disk_free_bytes says
@@ -41,7 +42,8 @@ struct Pressure {
     // How much more should be cooled now.
     [[nodiscard]] std::int64_t wanted_bytes() const {
         const std::int64_t max_pending = std::max(headroom(), kMebibyte);
-        const std::int64_t of_limit = std::min(above_target(), above_reserve());
+        const std::int64_t of_writes = std::min(above_target(), above_reserve());
+        const std::int64_t of_limit = owed_bytes == 0 ? of_writes : std::max<std::int64_t>(of_writes, 0) + owed_bytes;
         const std::int64_t of_load = lacking_bytes == 0 ? of_limit : lacking_bytes + 2 * batch_bytes();
         const std::int64_t wanted = std::min(std::max(of_limit, of_load), max_pending) - pending_bytes;
         return is_disk_blocked() ? 0 : std::min(wanted, disk_free_bytes);

@@ -52,6 +52,7 @@ Tier::Tier(const Dependencies& deps)
 
 Tier::~Tier() {
     shared_.keyspace.cold_store = nullptr;
+    cold::usage.read_excess_bytes = 0;
     file().faults.reset();  // the threads are joined
 }
 
@@ -174,6 +175,7 @@ tier::Pressure Tier::pressure() const {
         .cold_bytes = static_cast<std::int64_t>(static_cast<double>(usage.keys()) * cooler_.bytes_per_key()),
         .pending_bytes = signed_bytes(uses_disk ? pending_bytes() : cooler_.pending_bytes()),
         .lacking_bytes = signed_bytes(large_loads_.lacking_bytes()),
+        .owed_bytes = signed_bytes(usage.read_excess_bytes),
         .hot_percent = has_loaded_ ? 0 : shared_.settings.tier.hot_percent};
     now.is_exhausted = walk_.is_exhausted() && !has_used_memory_changed(now.used_bytes);
     if (uses_disk) {
@@ -248,6 +250,7 @@ bool Tier::work() {
 void Tier::cool() {
     loaded_before_work_ = loaded_bytes();
     has_progressed_ = is_cooling_;
+    const auto owing = cold::usage.read_excess_bytes != 0 ? std::optional{pressure()} : std::nullopt;
     advance_jobs();
     const bool was_cooling = std::exchange(is_cooling_, false);
     if (is_on()) {
@@ -257,6 +260,7 @@ void Tier::cool() {
     }
     if (!is_cooling_) cooler_.flush();
     if (disk_) disk_->writer.work();
+    if (owing) lender_.repay_read_excess(*owing);
 }
 
 // Neither a load nor the cooler knows how much more the other will allocate. So they take turns, unless much is free.
@@ -482,7 +486,7 @@ std::uint64_t Tier::spare_bytes() const {
 }
 
 std::uint64_t Tier::pool_bytes() const {
-    const std::uint64_t shared = cold::usage.buffer_bytes;
+    const std::uint64_t shared = cold::usage.buffer_bytes + cold::usage.read_excess_bytes;
     if (!disk_) return shared;
     return shared + disk_->reads.buffer_bytes() + disk_->writer.buffer_bytes() + disk_->compactor.buffer_bytes();
 }

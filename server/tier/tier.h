@@ -95,6 +95,9 @@ class Tier final : public cold::Store, public Service {
     [[nodiscard]] std::uint64_t coolable_bytes() const override;
     [[nodiscard]] std::uint64_t spare_bytes() const override;
 
+    // Loaded for requests that are about to run or fail, and freed then.
+    [[nodiscard]] std::uint64_t awaited_bytes() const { return prefetched_bytes() + large_loads_.held_bytes(); }
+
     // ---- Administration
 
     struct Figures {

@@ -7,6 +7,7 @@
 #include "datatypes/keyspace/database_namespaces.h"
 #include "datatypes/keyspace/pool_room.h"
 #include "protocol/base/check.h"
+#include "protocol/base/size_class.h"
 #include "server/session/session.h"
 
 namespace keel::tier {
@@ -50,7 +51,31 @@ Status ValueLender::run(Context& cx, const Call& call) {
             shared_.change_form(db, loan.key, *entry, loan.value.make_value(entry->type()),
                                 cx.keyspace.lazy_overwrite || loan.value.is_large());
     }
+    if (loaded.promoted_bytes != 0) add_read_excess(loaded.promoted_bytes);
     return status;
+}
+
+// The changes of a command are counted after it.
+Pressure ValueLender::pressure_with(std::uint64_t promoted_bytes) const {
+    Pressure now = pressure_();
+    now.used_bytes += static_cast<std::int64_t>(promoted_bytes);
+    return now;
+}
+
+// It starts a little below maxmemory, because a value that is being cooled can grow until it is compressed.
+void ValueLender::add_read_excess(std::uint64_t promoted_bytes) {
+    const Pressure now = pressure_with(promoted_bytes);
+    const std::int64_t above = now.used_bytes + now.batch_bytes() - now.max_bytes;
+    const std::int64_t added = std::clamp<std::int64_t>(above, 0, static_cast<std::int64_t>(promoted_bytes));
+    const std::int64_t excess = std::min(now.owed_bytes + added, now.headroom() + now.batch_bytes());
+    cold::usage.read_excess_bytes = static_cast<std::uint64_t>(excess);
+}
+
+void ValueLender::repay_read_excess(const Pressure& before) {
+    const Pressure now = pressure_();
+    const bool has_room = now.max_bytes == 0 || now.above_target() + now.owed_bytes <= 0;
+    const std::int64_t excess = has_room ? 0 : now.owed_bytes + now.used_bytes - before.used_bytes;
+    cold::usage.read_excess_bytes = static_cast<std::uint64_t>(std::clamp<std::int64_t>(excess, 0, 2 * now.headroom()));
 }
 
 Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loaded& loaded) {
@@ -60,7 +85,9 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     KEEL_DCHECK(entry.is_cold());
     const cold::View stored{entry.payload()};
     KEEL_TRY(cold::LoadedValue value, cx.keyspace.cold_store->load(stored, key.text));
-    const std::size_t bytes = value.get().type == Type::string ? value.get().text.size() : estimated_bytes(value.get());
+    const std::size_t bytes = value.get().type == Type::string
+                                  ? allocation_size(sizeof(Block) + value.get().text.size())
+                                  : estimated_bytes(value.get());
     loaded.bytes += bytes;
     loaded_bytes_ += bytes;
     if (stored.is_on_disk())
@@ -74,11 +101,12 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     const auto promotes = [&] {
         const NamespaceFit fit = fit_in_namespace(cx.db(), key.text, loaded.bytes, is_large_collection);
         return fit != NamespaceFit::no &&
-               should_promote(key.hash, bytes, is_large_collection, fit == NamespaceFit::in_exchange);
+               should_promote(key.hash, bytes, loaded, is_large_collection, fit == NamespaceFit::in_exchange);
     };
     if (only_reads && !(is_access && promotes())) {
         loaded.loans.push_back({key, cold::Ref{stored}});
     } else {
+        if (only_reads) loaded.promoted_bytes += bytes;
         ++shared_.counters.promoted;
         if (const Namespace* const space = cx.keyspace.named_namespace(cx.db().index(), key.text))
             shared_.allowances[space].note_promoted(*space, bytes, only_reads);
@@ -88,10 +116,10 @@ Status ValueLender::load(Context& cx, const Key& key, Entry& entry, Use use, Loa
     return {};
 }
 
-bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes, bool is_large_collection,
+bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes, const Loaded& loaded, bool is_large_collection,
                                  bool fills_namespace) {
     if (shared_.settings.tier.cools_everything()) return false;
-    const Pressure now = pressure_();
+    const Pressure now = pressure_with(loaded.promoted_bytes);
     const bool has_room = now.max_bytes == 0 || now.above_target() + static_cast<std::int64_t>(bytes) < -now.headroom();
     if (fills_namespace &&
         (shared_.settings.tier.mode == TierMode::off || !now.can_absorb(static_cast<std::int64_t>(bytes))))
@@ -100,10 +128,12 @@ bool ValueLender::should_promote(std::uint64_t hash, std::size_t bytes, bool is_
     // Cooling a large value in exchange takes up to twice its size.
     if (is_large_collection && now.above_target() > 0 && allocatable_bytes() / 4 < bytes) return false;
     if (is_large_collection && now.can_absorb(static_cast<std::int64_t>(bytes))) return true;
-    // Another value becomes cold in exchange, or is evicted. A full server is usually just above its limit; but while
-    // writers wait for room, reads must not take it.
+    // Another value becomes cold in exchange. A full server is usually just above its limit; but while writers wait for
+    // room, reads must not take it.
     const std::int64_t limit = now.max_bytes + (now.is_making_room() ? 0 : now.headroom());
-    return (has_room || now.used_bytes <= limit) && was_read_recently(hash);
+    const std::int64_t owed = now.owed_bytes + static_cast<std::int64_t>(loaded.promoted_bytes + bytes);
+    const bool fits = now.used_bytes + static_cast<std::int64_t>(bytes) <= now.max_bytes;
+    return (has_room || fits || (pressure_().used_bytes <= limit && owed <= now.headroom())) && was_read_recently(hash);
 }
 
 bool ValueLender::was_read_recently(std::uint64_t hash) {

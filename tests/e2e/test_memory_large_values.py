@@ -163,3 +163,38 @@ def test_a_request_for_many_cold_values(tier):
         script = "local n = 0 for i = 0, 11 do n = n + redis.call('HLEN', 'hash:' .. i) end return n"
         reply = c("EVAL", script, 0)
         assert reply == 12 * 120 or is_oom(reply)
+
+
+def test_a_transaction_that_changes_many_cold_values(start):
+    server = start({**CONFIG, "maxmemory-policy": "noeviction", "tier-mode": "disk", "tier-max-size": "1gb"})
+    with connect(server) as c:
+        for i in range(150):
+            c("SET", "text:%d" % i, RANDOM.randbytes(900) * 1000)
+        for i in range(1000):
+            c("SET", i, RANDOM.randbytes(100_000))
+        with within_the_limit(server):
+            *_, replies = c.pipeline([["MULTI"], *(["APPEND", "text:%d" % i, "x"] for i in range(150)), ["EXEC"]])
+        lengths = [c("STRLEN", "text:%d" % i) for i in range(150)]
+        applied = [False] * 150 if isinstance(replies, Error) else [reply == 900_001 for reply in replies]
+        assert lengths == [900_001 if is_applied else 900_000 for is_applied in applied]
+
+
+@pytest.mark.parametrize("requests_for", [
+    lambda keys: [["MGET", *keys]],
+    lambda keys: [["MULTI"], *(["GET", key] for key in keys), ["EXEC"]],
+    lambda keys: [["EVAL", "for _, key in ipairs(KEYS) do redis.call('GET', key) end", len(keys), *keys]],
+], ids=["mget", "transaction", "script"])
+def test_reads_of_a_full_compressed_cache_evict_no_key(start, requests_for):
+    server = start({**CONFIG, "maxmemory": "48mb", "maxmemory-policy": "allkeys-lru", "tier-mode": "compress"})
+    with connect(server) as c:
+        keys = 0
+        while number(c, "stats", "evicted_keys") < 1000:
+            c.pipeline(["SET", keys + i, RANDOM.randbytes(2000) + bytes(8000)] for i in range(50))
+            keys += 50
+        wait_for(lambda: number(c, "tier", "tier_pending_bytes") == 0)
+        before, promoted = c("DBSIZE"), number(c, "tier", "tier_promoted_values")
+        for first in range(0, keys, 500):
+            for _ in range(2):
+                assert not isinstance(c.pipeline(requests_for(range(first, first + 500)))[-1], Error)
+        assert c("DBSIZE") == before
+        assert number(c, "tier", "tier_promoted_values") > promoted + 1000
