@@ -7,6 +7,8 @@ namespace keel::search {
 
 namespace {
 
+constexpr std::size_t kMaxUnusedPerDocument = 16;
+
 std::size_t stored_shape_bytes(const Shape& shape) {
     constexpr std::size_t kReferenceCountBytes = 16;
     constexpr std::size_t kTreeElementBytes = 32;
@@ -26,13 +28,26 @@ bool ShapeIndex::has_box(const BoundingBox& box) const {
 void ShapeIndex::replace(DocId doc, const FieldValues& values) {
     if (const Cell old = std::exchange(column_.edit(doc), {values.shape, values.fingerprint()}); old.shape != nullptr) {
         by_box_.erase({old.shape->box, doc});
-        if (!has_box(old.shape->box)) tree_.remove(old.shape->box);
+        if (!has_box(old.shape->box)) unused_.insert(old.shape->box);
         shape_bytes_ -= stored_shape_bytes(*old.shape);
     }
-    if (values.shape == nullptr) return;
-    if (!has_box(values.shape->box)) tree_.add(values.shape->box);
-    by_box_.emplace(values.shape->box, doc);
-    shape_bytes_ += stored_shape_bytes(*values.shape);
+    if (values.shape != nullptr) add(doc, *values.shape);
+    while (unused_.size() > kMaxUnusedPerDocument * by_box_.size()) remove_unused_box();
+}
+
+void ShapeIndex::add(DocId doc, const Shape& shape) {
+    if (!has_box(shape.box) && unused_.erase(shape.box) == 0) {
+        if (!unused_.empty()) remove_unused_box();
+        tree_.add(shape.box);
+    }
+    by_box_.emplace(shape.box, doc);
+    shape_bytes_ += stored_shape_bytes(shape);
+}
+
+void ShapeIndex::remove_unused_box() {
+    const auto last = std::prev(unused_.end());
+    tree_.remove(*last);
+    unused_.erase(last);
 }
 
 Steps ShapeIndex::test_candidates(Relation relation, const Shape& shape, absl::FunctionRef<void(DocId)> visit,
@@ -51,6 +66,7 @@ Steps ShapeIndex::test_candidates(Relation relation, const Shape& shape, absl::F
             if (*is_match) visit(at->second);
             if (meter.add(kVertexCost * (stored.vertex_count() + shape.vertex_count()))) co_await kEndOfStep;
         }
+        if (meter.add(0)) co_await kEndOfStep;  // the box may be unused
     }
 }
 
