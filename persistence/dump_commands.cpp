@@ -13,6 +13,7 @@
 #include "datatypes/keyspace/load_room.h"
 #include "datatypes/timeseries/type.h"
 #include "persistence/rdb/dump.h"
+#include "persistence/rdb/long_restore.h"
 #include "persistence/rdb/reader.h"
 #include "persistence/rdb/snapshot_stream.h"
 #include "persistence/rdb/writer.h"
@@ -92,10 +93,11 @@ void drop_restored(Context& cx, const Key& key, Entry* existing, const ValueRef&
 // A TTL that counts from now is told as the moment that it means.
 void replicate_moment(Context& cx, UnixMs deadline, std::span<const Bytes> words) {
     if (!cx.effects.heard()) return;
-    std::vector<std::string> told(words.begin(), words.end());
-    told[2] = integer_text(deadline);
+    const std::string moment = integer_text(deadline);
+    std::vector<Bytes> told(words.begin(), words.end());
+    told[2] = moment;
     told.emplace_back("ABSTTL");
-    cx.effects.replicate_as(cx.db().index(), std::move(told));
+    cx.effects.replicate_words(cx.db().index(), told, cx.block_of(words[3]));
 }
 
 struct Restored {
@@ -105,8 +107,8 @@ struct Restored {
 
 // Valkey and Redis before 8.8 cannot load a JSON document in CBOR, and earlier keel releases read other digits from its
 // FP32 arrays. Only those releases have propagated such a payload.
-Result<Restored> load_payload(const Context& cx, Bytes payload, std::string& scratch) {
-    KEEL_TRY(const ValueRef value, rdb::restore_value(payload, cx.settings, scratch));
+Result<Restored> load_payload(const Context& cx, Bytes payload, rdb::LongRestore* loaded, std::string& scratch) {
+    KEEL_TRY(const ValueRef value, loaded != nullptr ? loaded->take() : rdb::restore_value(payload, cx.settings, scratch));
     if (value.type != Type::json) return Restored{value};
     rdb::Reader in{payload.substr(sizeof(RdbTag))};
     ModuleLoader document{in, in.length().value_or(0)};
@@ -210,6 +212,18 @@ Release release_for_restore(std::span<const Bytes> arguments) {
     return has_zone_rules || is_new_type ? Release::v0_2 : Release::v0_1;
 }
 
+// The result does not depend on the key.
+std::unique_ptr<Precomputation> plan_restore(Context& cx, PrecomputationInputs& inputs) {
+    const Key key = cx.next_key();
+    cx.args.skip(1);
+    const Bytes payload = cx.args.next<Bytes>();
+    const Result<RestoreOptions> options = read_options(cx.args);
+    if (!options || (!options->replace && PrecomputationInputs{cx}.read(key) != nullptr)) return nullptr;
+    return rdb::LongRestore::plan(cx, inputs, payload);
+}
+
+bool has_long_payload(std::span<const Bytes> arguments) { return arguments[3].size() >= rdb::LongRestore::kMinBytes; }
+
 }  // namespace
 
 // DUMP key
@@ -232,6 +246,8 @@ Status DumpCommands::restore(Context& cx) {
     const Bytes payload = cx.args.next<Bytes>();
     KEEL_TRY(const RestoreOptions options, read_options(cx.args));
 
+    auto loaded = take_precomputed<rdb::LongRestore>(cx);
+    if (loaded && !loaded->has_valid_checksum()) loaded.reset();
     Entry* existing = cx.write(key);
     if (existing != nullptr && !options.replace) return errors::kBusyKey;
     const auto ttl = parse_integer(ttl_word);
@@ -239,12 +255,12 @@ Status DumpCommands::restore(Context& cx) {
     KEEL_TRY(const UnixMs deadline, deadline_of(*ttl, options, cx.now()));
     // Redis propagates the keys of an atomic slot migration with a checksum of zero.
     const bool no_checksum = cx.args.logged() && payload.ends_with(std::string(sizeof(std::uint64_t), '\0'));
-    KEEL_TRY(rdb::check_footer(payload, cx.settings, !skip_checksums_ && !no_checksum));
+    KEEL_TRY(rdb::check_footer(payload, cx.settings, !skip_checksums_ && !no_checksum && !loaded));
     if (payload.starts_with(static_cast<char>(RdbTag::array))) {
         KEEL_TRY(array::check_creation(cx));
     }
     std::string scratch;
-    const Result<Restored> restored = load_payload(cx, payload, scratch);
+    const Result<Restored> restored = load_payload(cx, payload, loaded.get(), scratch);
     if (!restored) {
         log_verbose("RESTORE of {} refused: {}", user_data(quoted(key.text)), restored.error().text());
         return restored.error().text().starts_with(kNoRoomToLoad.text) ? restored.error() : Error{kBadFormat};
@@ -290,6 +306,8 @@ std::span<const CommandSpec> DumpCommands::rows() {
          .flags = Flag::write | Flag::denyoom,
          .categories = Category::keyspace | Category::dangerous,
          .keys = one_key(Use::ow | Use::update),
+         .precompute = plan_restore,
+         .may_be_long = has_long_payload,
          .find_release = release_for_restore,
          .group = Group::generic,
          .since = "2.6.0",
@@ -303,6 +321,8 @@ std::span<const CommandSpec> DumpCommands::rows() {
          .flags = Flag::write | Flag::denyoom | Flag::asking,
          .categories = Category::keyspace | Category::dangerous,
          .keys = one_key(Use::ow | Use::update),
+         .precompute = plan_restore,
+         .may_be_long = has_long_payload,
          .find_release = release_for_restore,
          .group = Group::server,
          .since = "3.0.0",

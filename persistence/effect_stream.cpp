@@ -47,6 +47,14 @@ void EffectStream::command(int db, Bytes resp) {
     out_.text() += resp;
 }
 
+void EffectStream::command(int db, const Encoded& commands) {
+    next(db);
+    if (commands.block.size >= kMinSplicedBytes)
+        out_.append(commands.block);
+    else
+        out_.text() += commands.block.bytes();
+}
+
 void EffectStream::command(int db, const Words& words) {
     next(db);
     append_request(out_, words.all, words.block_of);

@@ -33,6 +33,11 @@ class EffectStream {
 
     // In the client's own words, as they came: RESP, multibulk.
     void command(int db, Bytes resp);
+    // The same in a block, which is shared if it is large. It may have several commands, but counts as one.
+    struct Encoded {
+        Block& block;
+    };
+    void command(int db, const Encoded& commands);
     // In other words.
     struct Words {
         std::span<const Bytes> all;

@@ -93,7 +93,7 @@ std::size_t StreamReader::take_batch(Bytes input, Taken& taken) {
         }
         const Request& request = parser_.request();
         const std::span<const Bytes> words = words_.view(request.first, request.count);
-        const bool is_long = !in_unit_ && target_.may_take_long(words, db_);
+        const bool is_long = target_.may_take_long(words, db_);
         if (is_long && !requests_.empty()) [[unlikely]] {
             parsed -= parser_.consumed();
             break;

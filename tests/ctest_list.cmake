@@ -342,15 +342,16 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_store_columns test_store_shared_rows test_sites_tools test_encrypted_scratch test_encrypted_tools
               test_namespace_applications test_namespace_flush test_sites_sessions test_dataset_parts
               test_backup_connection test_slot_migration test_slot_migration_faults test_slot_migration_peers
-              test_bullmq test_client_features test_client_types test_clients test_cluster test_cluster_clients
+              test_bullmq test_sidekiq test_client_features test_client_types test_clients test_cluster
+              test_cluster_clients
               test_cluster_failover test_cluster_peers test_cluster_tool test_cluster_tools test_config test_config_sources
               test_config_restart
               test_process test_redis_cli_hints test_replication test_replication_data test_replication_links
               test_replication_peers test_startup
               test_sentinel test_sentinel_choice test_sentinel_failover test_sentinel_operations test_unix_socket test_verify
               test_voters_membership test_consistency_clients test_store_faults test_memory_limit test_memory_pool
-              test_memory_limit_replicas test_memory_large_values test_memory_large_transfers
-              test_user_limits)
+              test_memory_limit_replicas test_memory_large_values test_memory_large_transfers test_memory_holes
+              test_user_limits test_sliced_collections)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_namespace_feed test_settings_cluster test_settings_comparison test_admission_matrix test_acl_databases
                test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence

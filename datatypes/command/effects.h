@@ -44,6 +44,10 @@ struct Rewrite {
     std::vector<std::string> words;
     BlockPtr block{};  // if set, it stands for the empty word at `block_word`
     std::size_t block_word = 0;
+    bool is_independent = false;  // it is not applied together with the other effects of its command
+
+    // The block has whole commands in RESP (precomputed_commands.h).
+    [[nodiscard]] bool is_encoded() const { return words.empty(); }
 };
 
 class Effects {
@@ -84,10 +88,14 @@ class Effects {
     // The same without copying the word that `block` consists of. It may be null.
     void replicate_as(int db, std::initializer_list<Bytes> words, Block* block) {
         if (block == nullptr || !heard_) return replicate_as(db, words);
+        replicate_words(db, {words.begin(), words.size()}, block);
+    }
+    void replicate_words(int db, std::span<const Bytes> words, Block* block) {
+        if (!heard_) return;
         more_ = true;
-        Rewrite& rewrite = rewrites_.emplace_back(Rewrite{db, {}, BlockPtr{block->share()}});
+        Rewrite& rewrite = rewrites_.emplace_back(Rewrite{db, {}, BlockPtr{block != nullptr ? block->share() : nullptr}});
         for (const Bytes word : words) {
-            const bool is_block = word.data() == block->data();
+            const bool is_block = block != nullptr && word.data() == block->data();
             if (is_block) rewrite.block_word = rewrite.words.size();
             rewrite.words.emplace_back(is_block ? Bytes{} : word);
         }
@@ -96,6 +104,11 @@ class Effects {
         if (!heard_) return;
         more_ = true;
         rewrites_.push_back({db, std::move(words)});
+    }
+    void replicate_encoded(int db, BlockPtr commands, bool is_independent) {
+        if (!heard_) return;
+        more_ = true;
+        rewrites_.push_back({db, {}, std::move(commands), 0, is_independent});
     }
     // A command that log and replicas get ahead of this one's (a key that expired on the way).
     void before(int db, std::initializer_list<Bytes> words) {

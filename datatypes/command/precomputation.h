@@ -25,16 +25,28 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
 #include "datatypes/command/context.h"
 #include "datatypes/core/steps.h"
+#include "protocol/base/number.h"
 
 namespace keel {
 
 // A command that is estimated to take less runs at once.
 inline constexpr std::uint64_t kMinPrecomputedNs = 1'000'000;
+// The same for a count of elements, if each of them takes little time.
+inline constexpr std::int64_t kMinLongCount = 4096;
+
+[[nodiscard]] inline bool is_long_count(Bytes word) {
+    return word.size() > 3 && parse_integer(word).value_or(0) >= kMinLongCount;
+}
+// A CommandSpec::may_be_long.
+[[nodiscard]] inline bool ends_with_long_count(std::span<const Bytes> words) {
+    return words.size() > 2 && is_long_count(words.back());
+}
 
 class Precomputation {
   public:
@@ -47,6 +59,19 @@ class Precomputation {
     // Memory that the handler has passed to this object, to be freed with it.
     [[nodiscard]] virtual std::uint64_t garbage_bytes() const { return 0; }
 };
+
+// For a command that usually ends early, such as a search. Returns make(), or null if that ends within its first steps.
+template <typename Make>
+[[nodiscard]] std::unique_ptr<Precomputation> unless_it_ends_early(const Make& make) {
+    constexpr int kProbedSteps = 4;
+    const std::unique_ptr<Precomputation> probe = make();
+    if (!probe || probe->estimated_ns() < kMinPrecomputedNs) return nullptr;
+    Steps steps = probe->compute();
+    for (int i = 0; i < kProbedSteps; ++i) {
+        if (!steps.step()) return nullptr;
+    }
+    return make();
+}
 
 // Finds the inputs without counting hits, refreshing ages or deleting expired keys.
 class PrecomputationInputs {
@@ -65,8 +90,22 @@ class PrecomputationInputs {
     }
     [[nodiscard]] const std::vector<Input>& all() const { return inputs_; }
 
+    // For a plan that reads a large argument in its steps. It is copied only if it has no block yet.
+    [[nodiscard]] BlockPtr share(Bytes word) {
+        Block* const block = cx_.block_of(word);
+        shared_word_ = word;
+        shared_block_.reset(block != nullptr ? block->share() : Block::copy_of(word, word.size()));
+        return BlockPtr{shared_block_->share()};
+    }
+    // Null unless share() was called for this word.
+    [[nodiscard]] Block* block_of(Bytes word) const {
+        return word.data() == shared_word_.data() ? shared_block_.get() : nullptr;
+    }
+
   private:
     const Context& cx_;
+    Bytes shared_word_;
+    BlockPtr shared_block_;
     std::vector<Input> inputs_;
 };
 
@@ -76,7 +115,9 @@ using KeyReader = absl::FunctionRef<const Entry*(const Key&)>;
 // The elements of a reply that is written ahead. It is muted with the client's reply, when it is sent.
 class PrecomputedReply {
   public:
-    explicit PrecomputedReply(const Context& cx) : reply_(elements_, cx.reply().protocol()) {}
+    explicit PrecomputedReply(const Context& cx) : reply_(elements_, cx.reply().protocol()) {
+        reply_.set_muted(cx.caller->is_obeyed);  // a primary reads no replies
+    }
 
     [[nodiscard]] Reply& reply() { return reply_; }
     void send(Reply& out) {

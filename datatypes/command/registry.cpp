@@ -191,10 +191,10 @@ void Command::derive_shortcuts() {
                            !is(Flag::blocking | Flag::is_protected | Flag::no_multi | Flag::admin);
     if (!is_simple) return;
     simple_handler_ = spec_->run.plain();
-    if (spec_->precompute != nullptr) return;
+    if (spec_->precompute != nullptr && spec_->may_be_long == nullptr) return;
     const int arity = spec_->arity.value;
     simple_words_ = static_cast<std::size_t>(std::abs(arity));
-    simple_more_words_ = arity < 0 ? std::numeric_limits<std::uint32_t>::max() : 0;
+    simple_more_words_ = arity < 0 && spec_->precompute == nullptr ? std::numeric_limits<std::uint32_t>::max() : 0;
 }
 
 void Command::derive_flags() {

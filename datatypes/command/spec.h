@@ -296,6 +296,9 @@ using ReleaseFinder = Release (*)(std::span<const Bytes> words);
 class Precomputation;
 class PrecomputationInputs;
 using Planner = std::unique_ptr<Precomputation> (*)(Context&, PrecomputationInputs&);
+// Tells from the arguments alone whether a request is worth planning. A simple command (Command::is_simple_call)
+// with the fewest arguments is taken to be short.
+using LongTest = bool (*)(std::span<const Bytes> words);
 
 // Tips of COMMAND INFO that many rows give.
 inline constexpr Bytes kVarying[] = {"nondeterministic_output"};
@@ -312,6 +315,7 @@ struct CommandSpec {
     KeyFinder find_keys = nullptr;
     DatabaseFinder find_database = nullptr;
     Planner precompute = nullptr;
+    LongTest may_be_long = nullptr;  // null: that depends on the size of its values
     Handler::Plain fan_out = nullptr;  // coordinates it under CLUSTER FANOUT (fanout.h); null: its tips suffice
     // What a replica needs to apply this write. A primary refuses it while a voter runs an older release.
     Release needs_release = Release::v0_1;

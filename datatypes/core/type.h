@@ -110,6 +110,7 @@ class HashChain;
 class KeyIndex;
 class Loader;
 class ModuleLoader;
+struct LoadOutcome;
 class OwnedValue;
 class Saver;
 struct Context;
@@ -165,6 +166,8 @@ struct TypeOps {
     // must live as long, and return true.
     Steps (*clone_in_steps)(const ValueRef&, OwnedValue& copy) = nullptr;
     Steps (*each_in_steps)(const ValueRef&, MemberVisitor) = nullptr;
+    // `load` in steps (loading_in_steps.h). The arguments must live as long as those.
+    Steps (*load_in_steps)(RdbTag, Loader&, const Encodings&, LoadOutcome&) = nullptr;
 
     // ---- Extension types (datatypes/extension/extension.h)
 

@@ -147,6 +147,7 @@ void HashView::each(F&& visit) const {
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
 Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out);
 
 extern const TypeOps kOps;  // type.cpp
 

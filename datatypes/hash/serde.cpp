@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "conf/settings/encodings.h"
+#include "datatypes/core/loading_in_steps.h"
 #include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/encodings/table_cursor.h"
@@ -142,24 +143,44 @@ class FewFields {
     bool timed_ = false;
 };
 
-Result<ValueRef> load_fields(RdbTag tag, Loader& in, const Encodings& settings) {
-    FieldReader reader{tag, in};
-    KEEL_TRY(const std::uint64_t count, reader.begin());
-    if (count == 0) return kEmptyValue;
-    if (count > settings.hash_max_listpack_entries) {
-        FieldTableBuilder table;
-        for (std::uint64_t i = 0; i < count; ++i) {
-            KEEL_TRY(reader.next());
-            table.add(reader.name(), reader.value(), reader.deadline());
-        }
-        return table_value(table);
+Steps load_many_fields(Loader& in, FieldReader& reader, std::uint64_t count, LoadOutcome& out) {
+    FieldTableBuilder table;
+    const auto load_field = [&]() -> Status {
+        KEEL_TRY(reader.next());
+        table.add(reader.name(), reader.value(), reader.deadline());
+        return {};
+    };
+    table.reserve(count);
+    for (Steps parts = load_each(in, count, out.status, load_field); parts.step();) {
+        KEEL_AWAIT(table.make_room());
+        co_await kEndOfStep;
     }
+    if (!out.status) co_return;
+    KEEL_AWAIT(table.flush());
+    out.set(table_value(table));
+}
+
+Result<ValueRef> load_few_fields(FieldReader& reader, std::uint64_t count, const Encodings& settings) {
+    if (count == 0) return kEmptyValue;
     FewFields few;
     for (std::uint64_t i = 0; i < count; ++i) {
         KEEL_TRY(reader.next());
         few.add(reader.name(), reader.value(), reader.deadline());
     }
     return few.finish(settings);
+}
+
+Steps load_fields(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out) {
+    FieldReader reader{tag, in};
+    const Result<std::uint64_t> count = reader.begin();
+    if (!count) co_return out.set(count.error());
+    if (*count <= settings.hash_max_listpack_entries) co_return out.set(load_few_fields(reader, *count, settings));
+    KEEL_AWAIT(load_many_fields(in, reader, *count, out));
+}
+
+bool is_packed(RdbTag tag) {
+    return tag == RdbTag::hash_listpack || tag == RdbTag::hash_ziplist || tag == RdbTag::hash_zipmap ||
+           tag == RdbTag::hash_listpack_timed || tag == RdbTag::hash_listpack_timed_rc;
 }
 
 // ---- As a listpack ----
@@ -275,19 +296,24 @@ Steps save(const ValueRef& value, RdbTag tag, Saver& out) {
 }
 
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {
-    switch (tag) {
-        case RdbTag::hash_listpack_timed:
-        case RdbTag::hash_listpack_timed_rc: return load_timed_listpack(tag, in, settings);
-        case RdbTag::hash_listpack:
-        case RdbTag::hash_ziplist:
-        case RdbTag::hash_zipmap: break;
-        default: return load_fields(tag, in, settings);
+    if (!is_packed(tag)) {
+        LoadOutcome out;
+        load_fields(tag, in, settings, out).finish();
+        return out.take();
     }
+    if (tag == RdbTag::hash_listpack_timed || tag == RdbTag::hash_listpack_timed_rc)
+        return load_timed_listpack(tag, in, settings);
     KEEL_TRY(Listpack list, tag == RdbTag::hash_listpack  ? load_listpack(in, 2)
                             : tag == RdbTag::hash_ziplist ? load_ziplist(in, 2)
                                                           : load_zipmap(in));
     const bool fits = tag != RdbTag::hash_zipmap || all_short(list, settings);
     return load_packed(std::move(list), Form::packed, settings, fits);
+}
+
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out) {
+    if (!is_packed(tag)) return load_fields(tag, in, settings, out);
+    out.set(load(tag, in, settings));
+    return {};
 }
 
 }  // namespace keel::hash

@@ -129,6 +129,7 @@ const TypeOps kOps{
     .next_deadline = next_deadline,
     .remove_due = remove_due,
     .clone_in_steps = clone_in_steps,
+    .load_in_steps = load_in_steps,
 };
 
 }  // namespace keel::hash

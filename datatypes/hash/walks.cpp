@@ -13,6 +13,7 @@
 #include "datatypes/command/request_budget.h"
 #include "datatypes/command/result_meter.h"
 #include "datatypes/command/scan_args.h"
+#include "datatypes/command/sliced_reads.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/encodings/table_cursor.h"
 #include "datatypes/hash/access.h"
@@ -137,6 +138,18 @@ void reply_cursor(Reply& reply, std::uint64_t cursor) {
     reply.bulk(Bytes{digits, write_unsigned(digits, cursor)});
 }
 
+Status scan_in_slices(Context& cx, const Entry& entry, std::uint64_t cursor, const ScanOptions& options) {
+    const auto show = [due_by = horizon(cx), no_values = options.no_values](Reply& reply, const Field& field) {
+        if (field.has_deadline() && field.deadline() <= due_by) return 0U;
+        reply.bulk(field.name());
+        if (!no_values) reply.bulk(field.value());
+        return no_values ? 1U : 2U;
+    };
+    return cx.slicer->reply(cx, ReplyKind::whole, &entry, [&](SlicedOutput& out) {
+        return scan_in_steps(HashView{entry.value()}.table().fields(), cursor, options, out, show);
+    });
+}
+
 // HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]
 Status hscan(Context& cx) {
     const Key key = cx.next_key();
@@ -159,6 +172,7 @@ Status hscan(Context& cx) {
         length.end(shown.words());
         return {};
     }
+    if (is_long_scan(cx, *entry, options, hash.size())) return scan_in_slices(cx, *entry, cursor, options);
     const Page page = read_page(hash.table(), cursor, options.count);
     reply_cursor(cx.reply(), page.next);
     DeferredLength length = cx.reply().deferred_array();
@@ -299,6 +313,16 @@ Status reply_again(Context& cx, Urn& urn, std::size_t count, bool with_values) {
     return bounded.send();
 }
 
+Steps draw_in_steps(HashView hash, RandomSubset subset, bool with_values, Reply& reply) {
+    TableCursor cursor{hash.table().fields()};
+    StepMeter meter;
+    while (const Field* const field = cursor.next()) {
+        const std::size_t before = reply.output().bytes();
+        if (subset.takes_next()) reply_drawn(reply, pair_of(field), with_values);
+        if (meter.add(reply.output().bytes() - before)) co_await kEndOfStep;
+    }
+}
+
 struct Wish {
     std::int64_t count = 0;  // negative: so many, and a field may come again
     bool with_values = false;
@@ -338,6 +362,12 @@ Status hrandfield(Context& cx) {
     std::size_t count = again ? static_cast<std::size_t>(-wish.count) : static_cast<std::size_t>(wish.count);
     if (!again || urn.size() == 0) count = std::min(count, urn.size());
     if (again) return reply_again(cx, urn, count, wish.with_values);
+    if (hash.form() == Form::table && !has_due(cx, hash) && is_long_draw(cx, *entry, count, hash.size())) {
+        return cx.slicer->reply(cx, ReplyKind::array, entry, [&](SlicedOutput& out) {
+            out.length = wish.with_values && out.reply.protocol() == 2 ? 2 * count : count;
+            return draw_in_steps(hash, {cx.random, count, hash.size()}, wish.with_values, out.reply);
+        });
+    }
     begin_drawn(reply, count, wish.with_values);
     urn.take(count, [&](const Pair& pair) { reply_drawn(reply, pair, wish.with_values); });
     return {};

@@ -98,6 +98,7 @@ class Keyspace {
     [[nodiscard]] UnixMs now() const { return now_ms_; }
 
     [[nodiscard]] std::size_t keys() const;
+    [[nodiscard]] LazyFree& lazy_free() const { return lazy_free_; }
     // Of values that were removed and that the background thread has still to free, about.
     [[nodiscard]] std::uint64_t bytes_being_freed() const { return lazy_free_.pending_bytes(); }
     // The earliest deadline of all databases. Asked in every turn: looked for only after a deadline came or went.

@@ -10,8 +10,8 @@ void record_removal(Context& cx, const Key& key, Event event, std::size_t taken)
     cx.effects.count(taken);
 }
 
-void erase_emptied(Context& cx, const Key& key, Entry* entry) {
-    cx.db().erase(key, entry);
+void erase_emptied(Context& cx, const Key& key, Entry* entry, bool frees_lazily = false) {
+    cx.db().erase(key, entry, frees_lazily);
     cx.effects.happened(cx.db().index(), key.text, events::kDel);
 }
 
@@ -52,6 +52,11 @@ void after_taking(Context& cx, const Key& key, Entry* entry, List& list, Event e
     if (list.empty()) erase_emptied(cx, key, entry);
 }
 
+void erase_popped(Context& cx, const Key& key, Entry* entry, End end, std::size_t count, bool frees_lazily) {
+    record_removal(cx, key, pop_event(end), count);
+    erase_emptied(cx, key, entry, frees_lazily);
+}
+
 void pop_values(Context& cx, const Key& key, Entry* entry, End end, std::size_t count, bool as_array) {
     List list = list_of(cx, entry);
     const std::size_t had = list.count();
@@ -60,8 +65,7 @@ void pop_values(Context& cx, const Key& key, Entry* entry, End end, std::size_t 
     const auto reply_one = [&cx](const ListpackItem& item) { item.reply_to(cx.reply()); };
     if (count == had && list.node_count() == 1) {  // the node is freed with the key
         list.visit_end(end, count, reply_one);
-        record_removal(cx, key, pop_event(end), count);
-        return erase_emptied(cx, key, entry);
+        return erase_popped(cx, key, entry, end, count, false);
     }
     list.pop(end, count, reply_one);
     after_taking(cx, key, entry, list, pop_event(end), count);

@@ -34,6 +34,9 @@ std::size_t push_values(Context& cx, const Key& key, Entry* entry, End end, std:
 // what is told, and `taken` counts for save points; 0: that they went elsewhere was counted there.
 void after_taking(Context& cx, const Key& key, Entry* entry, List& list, Event event, std::size_t taken);
 
+// Erases the key of a list whose `count` elements were all popped.
+void erase_popped(Context& cx, const Key& key, Entry* entry, End end, std::size_t count, bool frees_lazily);
+
 // Replies with `count` elements from that end on (as an array, or the only one), and takes them out.
 void pop_values(Context& cx, const Key& key, Entry* entry, End end, std::size_t count, bool as_array);
 

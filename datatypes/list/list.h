@@ -65,6 +65,9 @@ class List {
     // visit(const ListpackItem&) for `count` elements from `from` on, one node in each step.
     template <typename F>
     static Steps visit_in_steps(List list, std::size_t from, std::size_t count, F visit);
+    // visit(const ListpackItem&) -> bool from that end on, one node in each step; false ends the walk.
+    template <typename F>
+    static Steps visit_end_in_steps(List list, End end, F visit);
     // look(const ListpackItem&) for the one element at `index`.
     template <typename F>
     void look_at(std::size_t index, F&& look) const {
@@ -126,6 +129,7 @@ class List {
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
 Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out);
 
 template <typename F>
 void List::visit(std::size_t from, F&& visit) const {
@@ -161,6 +165,21 @@ Steps List::visit_in_steps(const List list, std::size_t from, std::size_t count,
         }
         co_await kEndOfStep;
     }
+}
+
+template <typename F>
+Steps List::visit_end_in_steps(const List list, End end, F visit) {
+    const bool forwards = end == End::head;
+    const auto visit_node = [&](const Node& node) {
+        const NodeReader reader{node};
+        if (reader.plain()) return visit(reader.plain_item());
+        const ListpackView pack = reader.pack();
+        auto place = forwards ? pack.first() : pack.last();
+        while (place != nullptr && visit(pack.get(place))) place = forwards ? pack.next(place) : pack.prev(place);
+        return place == nullptr;
+    };
+    const std::size_t nodes = list.node_count();
+    for (std::size_t i = 0; i < nodes && visit_node(list.node(forwards ? i : nodes - 1 - i)); ++i) co_await kEndOfStep;
 }
 
 template <typename F>

@@ -10,6 +10,7 @@
 #include "datatypes/command/result_meter.h"
 #include "datatypes/list/families.h"
 #include "datatypes/list/handler.h"
+#include "datatypes/list/long_pop.h"
 #include "protocol/base/number.h"
 
 namespace keel::list {
@@ -81,12 +82,28 @@ Result<MultiPop> read_multi_pop(Args& args) {
     return out;
 }
 
-Status apply_multi_pop(Context& cx, const Found& found, const MultiPop& request) {
-    KEEL_TRY(check_pop(cx, *found.entry, request.count, request.end == End::head ? PopOrder::first : PopOrder::last));
+// `kSkipped` is the number of arguments before numkeys.
+template <std::size_t kSkipped>
+std::unique_ptr<Precomputation> plan_multi_pop(Context& cx, PrecomputationInputs& inputs) {
+    cx.args.skip(kSkipped);
+    const Result<MultiPop> request = read_multi_pop(cx.args);
+    if (!request) return nullptr;
+    for (const Bytes key : request->keys) {
+        if (const Entry* const entry = inputs.read(Key{key})) return LongPop::plan(cx, entry, request->end, request->count);
+    }
+    return nullptr;
+}
+
+Status apply_multi_pop(Context& cx, const Found& found, const MultiPop& request, LongPop* long_pop) {
+    const PopOrder order = request.end == End::head ? PopOrder::first : PopOrder::last;
+    KEEL_TRY(long_pop != nullptr ? long_pop->status() : check_pop(cx, *found.entry, request.count, order));
     const auto count = std::min(static_cast<std::size_t>(request.count), list_of(cx, found.entry).count());
     cx.reply().array(2);
     cx.reply().bulk(found.key.text);
-    pop_values(cx, found.key, found.entry, request.end, count, true);
+    if (long_pop != nullptr)
+        long_pop->apply(cx, found.key, found.entry);
+    else
+        pop_values(cx, found.key, found.entry, request.end, count, true);
     std::array<char, 24> scratch;
     const Bytes count_word{scratch.data(), write_integer(scratch.data(), static_cast<std::int64_t>(count))};
     cx.effects.replicate_as(cx.db().index(), {pop_word(request.end), found.key.text, count_word});
@@ -96,8 +113,9 @@ Status apply_multi_pop(Context& cx, const Found& found, const MultiPop& request)
 // LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]
 Status lmpop(Context& cx) {
     KEEL_TRY(const MultiPop request, read_multi_pop(cx.args));
+    const auto long_pop = LongPop::take(cx, request.count);
     KEEL_TRY(const std::optional<Found> found, first_list(cx, request.keys));
-    if (found) return apply_multi_pop(cx, *found, request);
+    if (found) return apply_multi_pop(cx, *found, request, long_pop.get());
     cx.reply().null_array();
     return {};
 }
@@ -107,9 +125,10 @@ Status blmpop(Context& cx) {
     const Bytes timeout = cx.args.next<Bytes>();
     KEEL_TRY(const MultiPop request, read_multi_pop(cx.args));
     KEEL_TRY(const std::int64_t timeout_ms, parse_timeout_seconds(timeout));
+    const auto long_pop = LongPop::take(cx, request.count);
     KEEL_TRY(const std::optional<Found> found, first_list(cx, request.keys));
     if (!found) return cx.wait({.keys = request.keys, .type = Type::list, .timeout_ms = timeout_ms});
-    return apply_multi_pop(cx, *found, request);
+    return apply_multi_pop(cx, *found, request, long_pop.get());
 }
 
 // ---- Rows ----
@@ -139,6 +158,8 @@ constexpr CommandSpec kMultiRows[] = {
      .flags = Flag::write,
      .categories = Category::list,
      .keys = counted_keys(kPops, 1),
+     .precompute = plan_multi_pop<0>,
+     .may_be_long = ends_with_long_count,
      .group = Group::list,
      .since = "7.0.0",
      .complexity = "O(N+M) where N is the number of keys and M the number of elements returned",
@@ -150,6 +171,8 @@ constexpr CommandSpec kMultiRows[] = {
      .flags = Flag::write | Flag::blocking,
      .categories = Category::list,
      .keys = counted_keys(kPops, 2),
+     .precompute = plan_multi_pop<1>,
+     .may_be_long = ends_with_long_count,
      .group = Group::list,
      .since = "7.0.0",
      .complexity = "O(N+M) where N is the number of keys and M the number of elements returned",

@@ -8,6 +8,7 @@
 #include "datatypes/command/result_meter.h"
 #include "datatypes/list/families.h"
 #include "datatypes/list/handler.h"
+#include "datatypes/list/long_pop.h"
 #include "protocol/base/number.h"
 
 namespace keel::list {
@@ -44,6 +45,7 @@ Status pop(Context& cx, End end) {
         if (!given || *given < 0) return errors::kMustBePositive;
         count = *given;
     }
+    const auto long_pop = LongPop::take(cx, count);
     Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::list));
     if (entry == nullptr) {
@@ -53,11 +55,21 @@ Status pop(Context& cx, End end) {
             cx.reply().null();
     } else if (count == 0) {
         cx.reply().empty_array();
+    } else if (long_pop) {
+        KEEL_TRY(long_pop->status());
+        long_pop->apply(cx, key, entry);
     } else {
         KEEL_TRY(check_pop(cx, *entry, count, end == End::head ? PopOrder::first : PopOrder::last));
         pop_values(cx, key, entry, end, static_cast<std::size_t>(count), counted);
     }
     return {};
+}
+
+template <End kEnd>
+std::unique_ptr<Precomputation> plan_pop(Context& cx, PrecomputationInputs& inputs) {
+    const Entry* const entry = inputs.read(cx.next_key());
+    const auto count = cx.args.next<std::int64_t>();
+    return cx.args.done() ? LongPop::plan(cx, entry, kEnd, count) : nullptr;
 }
 
 // LPOP key [count], RPOP key [count]
@@ -86,13 +98,15 @@ constexpr CommandSpec push_row(Bytes name, Handler run, Bytes since, Bytes summa
             .syntax = "key element [element ...]"};
 }
 
-constexpr CommandSpec pop_row(Bytes name, Handler run, Bytes summary) {
+constexpr CommandSpec pop_row(Bytes name, Handler run, Planner plan, Bytes summary) {
     return {.name = name,
             .run = run,
             .arity = at_least(2),
             .flags = Flag::write | Flag::fast,
             .categories = Category::list,
             .keys = one_key(Use::rw | Use::access | Use::erase),
+            .precompute = plan,
+            .may_be_long = ends_with_long_count,
             .group = Group::list,
             .since = "1.0.0",
             .complexity = "O(N) where N is the number of elements returned",
@@ -105,8 +119,8 @@ constexpr CommandSpec kPushRows[] = {
     push_row("rpush", rpush, "1.0.0", "Pushes elements onto the tail of a list. Creates the key if needed."),
     push_row("lpushx", lpushx, "2.2.0", "Pushes elements onto the head of a list only if it exists."),
     push_row("rpushx", rpushx, "2.2.0", "Pushes elements onto the tail of a list only if it exists."),
-    pop_row("lpop", lpop, "Removes and returns elements from the head of a list."),
-    pop_row("rpop", rpop, "Removes and returns elements from the tail of a list."),
+    pop_row("lpop", lpop, plan_pop<End::head>, "Removes and returns elements from the head of a list."),
+    pop_row("rpop", rpop, plan_pop<End::tail>, "Removes and returns elements from the tail of a list."),
     {.name = "llen",
      .run = llen,
      .arity = exactly(2),

@@ -11,21 +11,13 @@ namespace keel::list {
 
 namespace {
 
-constexpr std::size_t kAll = std::numeric_limits<std::size_t>::max();
-
-struct Search {
-    std::size_t skip = 0;  // matches to pass over
-    bool from_tail = false;
-    bool counted = false;          // reply with a list of indices
-    std::size_t most = 1;          // matches to report
-    std::size_t looked_at = kAll;  // elements to look at
-};
+constexpr std::uint64_t kComparedNs = 4;
 
 // A number from 0 on, where 0 means no limit.
 Result<std::size_t> read_limit(Bytes word, const ErrorText& otherwise) {
     const auto number = parse_integer(word);
     if (!number || *number < 0) return otherwise;
-    return *number == 0 ? kAll : static_cast<std::size_t>(*number);
+    return *number == 0 ? Search::kAll : static_cast<std::size_t>(*number);
 }
 
 Result<Search> read_search(Args& args) {
@@ -50,13 +42,10 @@ Result<Search> read_search(Args& args) {
     return out;
 }
 
-// found(index) for each match that is to be reported, in the order of the search.
+// A visitor of a list that calls found(index) for each match that is to be reported. `value` must outlive it.
 template <typename F>
-void search(const List& list, Bytes value, Search search, F&& found) {
-    const Wanted wanted{value};
-    const std::size_t length = list.count();
-    std::size_t looked_at = 0;
-    const auto visit = [&](const ListpackItem& item) {
+auto matcher(std::size_t length, Bytes value, Search search, F found) {
+    return [=, wanted = Wanted{value}, looked_at = std::size_t{0}](const ListpackItem& item) mutable {
         const std::size_t index = search.from_tail ? length - 1 - looked_at : looked_at;
         ++looked_at;
         if (wanted.matches(item)) {
@@ -69,10 +58,23 @@ void search(const List& list, Bytes value, Search search, F&& found) {
         }
         return looked_at < search.looked_at;
     };
+}
+
+// found(index) for each match that is to be reported, in the order of the search.
+template <typename F>
+void search(const List& list, Bytes value, Search search, F&& found) {
+    auto visit = matcher(list.count(), value, search, found);
     if (search.from_tail)
-        list.visit_back(length - 1, visit);
+        list.visit_back(list.count() - 1, visit);
     else
         list.visit(0, visit);
+}
+
+std::unique_ptr<Precomputation> plan_lpos(Context& cx, PrecomputationInputs& inputs) {
+    const Entry* const entry = inputs.read(cx.next_key());
+    const Bytes value = cx.args.next<Bytes>();
+    const Result<Search> wanted = read_search(cx.args);
+    return wanted ? LongSearch::plan(cx, entry, value, *wanted) : nullptr;
 }
 
 // LPOS key element [RANK rank] [COUNT num-matches] [MAXLEN len]
@@ -83,6 +85,12 @@ Status lpos(Context& cx) {
     const Entry* entry = cx.read(key);
     KEEL_TRY(expect_type(entry, Type::list));
     Reply& reply = cx.reply();
+    const auto searched = take_precomputed<LongSearch>(cx);
+    if (wanted.counted && searched) {
+        reply.array(searched->matches);
+        searched->reply.send(reply);
+        return {};
+    }
     if (wanted.counted) {
         DeferredLength indices = reply.deferred_array();
         std::size_t matches = 0;
@@ -96,7 +104,9 @@ Status lpos(Context& cx) {
         return {};
     }
     std::optional<std::size_t> first;
-    if (entry != nullptr) search(list_of(cx, entry), value, wanted, [&](std::size_t index) { first = index; });
+    if (searched && searched->matches != 0) first = searched->indexes.front();
+    if (!searched && entry != nullptr)
+        search(list_of(cx, entry), value, wanted, [&](std::size_t index) { first = index; });
     if (first)
         reply.integer(static_cast<std::int64_t>(*first));
     else
@@ -111,6 +121,7 @@ constexpr CommandSpec kSearchRows[] = {
      .flags = Flag::readonly,
      .categories = Category::list,
      .keys = one_key(Use::read),
+     .precompute = plan_lpos,
      .group = Group::list,
      .since = "6.0.6",
      .complexity = "O(N) where N is the number of elements looked at: all, or up to MAXLEN",
@@ -119,6 +130,28 @@ constexpr CommandSpec kSearchRows[] = {
 };
 
 }  // namespace
+
+std::unique_ptr<Precomputation> LongSearch::plan(const Context& cx, const Entry* entry, Bytes value,
+                                                 const Search& search) {
+    if (entry == nullptr || entry->type() != Type::list) return nullptr;
+    const List list = list_of(cx, entry);
+    if (kComparedNs * std::min(list.count(), search.looked_at) < kMinPrecomputedNs) return nullptr;
+    return unless_it_ends_early([&] { return std::make_unique<LongSearch>(cx, list, value, search); });
+}
+
+std::uint64_t LongSearch::estimated_ns() const { return kComparedNs * std::min(list_.count(), search_.looked_at); }
+
+Steps LongSearch::compute() {
+    const auto found = [this](std::size_t index) {
+        ++matches;
+        if (search_.counted)
+            reply.reply().integer(static_cast<std::int64_t>(index));
+        else
+            indexes.push_back(index);
+    };
+    return List::visit_end_in_steps(list_, search_.from_tail ? End::tail : End::head,
+                                    matcher(list_.count(), value_, search_, found));
+}
 
 const std::span<const CommandSpec> kSearchCommands{kSearchRows};
 

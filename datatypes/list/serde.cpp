@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "conf/settings/encodings.h"
+#include "datatypes/core/loading_in_steps.h"
 #include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/list/list.h"
@@ -135,16 +136,23 @@ Steps save(const ValueRef& value, RdbTag, Saver& out) {
     return {};
 }
 
-Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out) {
     ListLoader list{settings};
     if (tag == RdbTag::list_ziplist) {
-        KEEL_TRY(Listpack pack, load_ziplist(in, 1));
-        list.add_pack(std::move(pack));
-        return list.finish();
+        Result<Listpack> pack = load_ziplist(in, 1);
+        if (!pack) co_return out.set(pack.error());
+        list.add_pack(*std::move(pack));
+    } else {
+        const auto load_next = [&] { return load_node(tag, in, list); };
+        KEEL_AWAIT(load_counted(in, 1, out.status, load_next));
     }
-    KEEL_TRY(const std::uint64_t nodes, in.count(1));
-    for (std::uint64_t i = 0; i < nodes; ++i) KEEL_TRY(load_node(tag, in, list));
-    return list.finish();
+    if (out.status) out.set(list.finish());
+}
+
+Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {
+    LoadOutcome out;
+    load_in_steps(tag, in, settings, out).finish();
+    return out.take();
 }
 
 }  // namespace keel::list

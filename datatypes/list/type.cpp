@@ -133,6 +133,7 @@ const TypeOps kOps = {.type = Type::list,
                       .make = make,
                       .append = append,
                       .clone_in_steps = clone_in_steps,
-                      .each_in_steps = each_in_steps};
+                      .each_in_steps = each_in_steps,
+                      .load_in_steps = load_in_steps};
 
 }  // namespace keel::list

@@ -274,8 +274,9 @@ enum class Goal : std::uint8_t { reply, store, count };
 template <class Walk>
 class Combination final : public Precomputation {
   public:
-    Combination(const Context& cx, Sources sources, Goal goal)
-        : sources_(std::move(sources)),
+    Combination(const Context& cx, Sources sources, Goal goal, std::uint64_t limit)
+        : limit_(limit),
+          sources_(std::move(sources)),
           walk_(sources_, Limits{cx.settings}, ResultMeter{cx, ResultMeter::Pace::sliced}) {
         if (goal == Goal::reply) reply.emplace(cx);
         if (goal == Goal::store) result.emplace(walk_, Limits{cx.settings});
@@ -289,6 +290,7 @@ class Combination final : public Precomputation {
 
     Steps compute() override {
         const auto take = [this](const Member& member) {
+            if (has_reached_limit()) return false;
             ++count;
             if (result && fits(member)) result->add(member);
             if (reply && fits(member)) member.write_to(reply->reply());
@@ -298,7 +300,7 @@ class Combination final : public Precomputation {
             for (std::uint64_t from = 0; from < walk_.source(pass).segments(); from += kSegmentsPerStep) {
                 const Segments part{from, from + kSegmentsPerStep};
                 KEEL_AWAIT(run_part(pass, part, take));
-                if (walk_.meter.has_refused()) co_return;
+                if (walk_.meter.has_refused() || has_reached_limit()) co_return;
                 if (result) KEEL_AWAIT(result->make_room());
                 co_await kEndOfStep;
             }
@@ -309,6 +311,8 @@ class Combination final : public Precomputation {
     [[nodiscard]] Status status() const { return walk_.meter.status(); }
 
   private:
+    [[nodiscard]] bool has_reached_limit() const { return limit_ != 0 && count == limit_; }
+
     // Short members add too little in one slice to be worth metering.
     bool fits(const Member& member) {
         constexpr std::size_t kShortMemberBytes = 256;
@@ -330,6 +334,7 @@ class Combination final : public Precomputation {
         return {};
     }
 
+    const std::uint64_t limit_;  // of the count; 0: none
     Sources sources_;
     Walk walk_;
     std::vector<std::string> copies_;
@@ -341,10 +346,12 @@ class Combination final : public Precomputation {
 };
 
 template <class Walk>
-std::unique_ptr<Precomputation> plan_walk(Context& cx, PrecomputationInputs& inputs, std::size_t keys, Goal goal) {
+std::unique_ptr<Precomputation> plan_walk(Context& cx, PrecomputationInputs& inputs, std::size_t keys, Goal goal,
+                                          std::uint64_t limit = 0) {
     Result<Sources> sources = read_sources(cx, keys, [&inputs](const Key& key) { return inputs.read(key); });
     if (!sources || all_intsets(*sources)) return nullptr;
-    return std::make_unique<Combination<Walk>>(cx, std::move(*sources), goal);
+    if (limit == 0) return std::make_unique<Combination<Walk>>(cx, std::move(*sources), goal, limit);
+    return unless_it_ends_early([&] { return std::make_unique<Combination<Walk>>(cx, *sources, goal, limit); });
 }
 
 // ---- The commands ----
@@ -492,8 +499,8 @@ Result<CountRequest> read_count_request(Args& args, bool knows_approx) {
 template <class Walk>
 std::unique_ptr<Precomputation> plan_count(Context& cx, PrecomputationInputs& inputs) {
     const Result<CountRequest> request = read_count_request(cx.args, std::is_same_v<Walk, Union>);
-    if (!request || request->limit != 0) return nullptr;  // with a LIMIT it usually ends early
-    return plan_walk<Walk>(cx, inputs, request->keys, Goal::count);
+    if (!request) return nullptr;
+    return plan_walk<Walk>(cx, inputs, request->keys, Goal::count, request->limit);
 }
 
 // SINTERCARD numkeys key [key ...] [LIMIT limit], SUNIONCARD ... [APPROX] [LIMIT limit], SDIFFCARD ... [LIMIT limit]

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "datatypes/command/scan_args.h"
+#include "datatypes/command/sliced_reads.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/set/access.h"
 #include "datatypes/set/families.h"
@@ -136,8 +137,14 @@ Status sscan(Context& cx) {
     }
     KEEL_TRY(const ScanOptions options, read_scan_options(cx.args));
 
-    // The cursor goes ahead of the members, so it is found first; a walk over the same places then shows them.
     const SetView set{entry->value()};
+    if (set.form() == Form::table && is_long_scan(cx, *entry, options, set.count())) {
+        const auto show = [](Reply& reply, const StoredMember& member) { return reply.bulk(member.text()), 1U; };
+        return cx.slicer->reply(cx, ReplyKind::whole, entry, [&](SlicedOutput& out) {
+            return scan_in_steps(set.table(), cursor, options, out, show);
+        });
+    }
+    // The cursor goes ahead of the members, so it is found first; a walk over the same places then shows them.
     std::int64_t seen = 0;
     std::int64_t places = places_for(options.count);
     std::uint64_t next = cursor;

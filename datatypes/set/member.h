@@ -173,6 +173,7 @@ class MemberTable {
     std::uint64_t compact(std::uint64_t cursor);
 
   private:
+    friend class RandomRemoval;
     friend class SetBuilder;
     void drop(StoredMember* stored) noexcept;
 

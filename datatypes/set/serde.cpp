@@ -6,6 +6,7 @@
 //     set_intset     the intset, as a string
 //     set_listpack   the listpack, as a string     from version 11 on
 #include "conf/settings/encodings.h"
+#include "datatypes/core/loading_in_steps.h"
 #include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/set/builder.h"
@@ -21,17 +22,23 @@ ValueRef table_value(std::unique_ptr<MemberTable> table) {
     return {.type = Type::set, .form = static_cast<std::uint8_t>(Form::table), .payload = table.release()};
 }
 
-Result<ValueRef> load_members(Loader& in, const Limits& limits) {
-    KEEL_TRY(const std::uint64_t count, in.count(1));
-    if (count == 0) return kEmptyValue;
-    SetBuilder members{limits, count, SetBuilder::Input::may_repeat};
-    for (std::uint64_t i = 0; i < count; ++i) {
+Steps load_members(Loader& in, Limits limits, LoadOutcome& out) {
+    const Result<std::uint64_t> count = in.count(1);
+    if (!count || *count == 0) co_return out.set(count ? Error{kEmptyValue} : count.error());
+    SetBuilder members{limits, *count, SetBuilder::Input::may_repeat};
+    const auto load_member = [&]() -> Status {
         KEEL_TRY(const Bytes member, in.string());
         members.add(Member{member});
+        return {};
+    };
+    for (Steps parts = load_each(in, *count, out.status, load_member); parts.step();) {
+        KEEL_AWAIT(members.make_room());
+        co_await kEndOfStep;
     }
+    if (!out.status) co_return;
+    KEEL_AWAIT(members.flush());
     Set set = std::move(members).finish();
-    if (set.count() != count) return kTwice;
-    return set.release();
+    out.set(set.count() == *count ? Result<ValueRef>{set.release()} : Result<ValueRef>{kTwice});
 }
 
 Result<ValueRef> load_integers(Loader& in, const Limits& limits) {
@@ -84,7 +91,16 @@ Steps save(const ValueRef& value, RdbTag tag, Saver& out) {
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {
     const Limits limits{settings};
     if (tag == RdbTag::set_intset) return load_integers(in, limits);
-    return tag == RdbTag::set_listpack ? load_packed(in, limits) : load_members(in, limits);
+    if (tag == RdbTag::set_listpack) return load_packed(in, limits);
+    LoadOutcome out;
+    load_members(in, limits, out).finish();
+    return out.take();
+}
+
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out) {
+    if (tag == RdbTag::set) return load_members(in, Limits{settings}, out);
+    out.set(load(tag, in, settings));
+    return {};
 }
 
 }  // namespace keel::set

@@ -259,6 +259,7 @@ Steps each_in_steps(SetView set, F visit) {
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
 Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out);
 
 extern const TypeOps kOps;  // type.cpp
 

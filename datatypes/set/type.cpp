@@ -126,6 +126,7 @@ const TypeOps kOps{
     .reorder_members = reorder_table<MemberTraits>,
     .clone_in_steps = clone_in_steps,
     .each_in_steps = each_member_in_steps,
+    .load_in_steps = load_in_steps,
 };
 
 }  // namespace keel::set

@@ -6,11 +6,14 @@
 //
 // Both are replicated as one XCLAIM for each id that changed its owner, with the moment and the count it has now. An
 // id whose entry is gone is dropped from the group on the way.
+#include <algorithm>
+#include <deque>
 #include <limits>
 
 #include "datatypes/stream/families.h"
 #include "datatypes/command/result_meter.h"
 #include "datatypes/stream/delivery_room.h"
+#include "datatypes/stream/group_edit.h"
 #include "datatypes/stream/lookup.h"
 #include "datatypes/stream/replicate.h"
 #include "protocol/base/number.h"
@@ -89,31 +92,31 @@ Result<Claim> read_claim(Context& cx) {
     return out;
 }
 
-void reply_claimed(Reply& reply, const Stream& stream, StreamId id, bool just_id) {
+void reply_claimed(Reply& reply, const Stream::Walk& walk, bool just_id) {
     if (just_id)
-        reply_id(reply, id);
+        reply_id(reply, walk.id());
     else
-        reply_entry(reply, stream, id);
+        reply_entry(reply, walk);
 }
 
 // The entry is gone: so is the id. True if it was pending.
-bool drop_gone(Context& cx, const Named& named, StreamId id) {
+bool drop_gone(GroupOutput& out, const Named& named, StreamId id) {
     const Nack* nack = named.group.pending_at(id);
     if (nack == nullptr) return false;
     if (nack->is_released()) {
-        replicate_acknowledged(cx, named, {&id, 1});
-        replicate_position(cx, named);  // unlike XCLAIM, XACK does not carry LASTID
+        out.acknowledged(named, id);
+        out.position(named);  // unlike XCLAIM, XACK does not carry LASTID
     } else {
-        replicate_claim(cx, named, id, *nack);
+        out.claim(named, id, *nack);
     }
-    cx.effects.count(1);
+    out.count_change();
     named.group.acknowledge(id);
     return true;
 }
 
 // Whether the claim goes through; then it has been replied.
-bool claim_one(Context& cx, const Stream& stream, const Named& named, Consumer& consumer, const Claim& claim,
-               StreamId id) {
+bool claim_one(Context& cx, const Stream::Walk& walk, const Named& named, Consumer& consumer, const Claim& claim) {
+    const StreamId id = walk.id();
     Nack* nack = named.group.pending_at(id);
     if (nack == nullptr) {
         if (!claim.force) return false;
@@ -127,7 +130,7 @@ bool claim_one(Context& cx, const Stream& stream, const Named& named, Consumer& 
     named.group.date(id, *nack, claim.given_at.value_or(cx.now()));
     named.group.hand_over(id, *nack, consumer);
     consumer.active_at = cx.now();
-    reply_claimed(cx.reply(), stream, id, claim.just_id);
+    reply_claimed(cx.reply(), walk, claim.just_id);
     replicate_claim(cx, named, id, *nack);
     cx.effects.count(1);
     return true;
@@ -153,10 +156,12 @@ Status xclaim(Context& cx) {
     Consumer& consumer = see_consumer(cx, named, consumer_name);
     DeferredLength entries = cx.reply().deferred_array();
     std::size_t claimed = 0;
+    GroupOutput out{cx};
+    Stream::Walk walk{*stream, kMinId, kMaxId};
     for (const StreamId id : claim.ids) {
-        if (!stream->contains(id)) {
-            if (drop_gone(cx, named, id)) moved = false;  // what was said of the id tells the position too
-        } else if (claim_one(cx, *stream, named, consumer, claim, id)) {
+        if (!walk.find(id)) {
+            if (drop_gone(out, named, id)) moved = false;  // what was said of the id tells the position too
+        } else if (claim_one(cx, walk, named, consumer, claim)) {
             ++claimed;
             moved = false;
         }
@@ -198,8 +203,8 @@ Result<AutoClaim> read_autoclaim(Args& args) {
 
 // What a pass over the pending ids claims.
 struct Claimed {
-    std::vector<StreamId> ids;
-    std::vector<StreamId> gone;
+    std::deque<StreamId> ids;
+    std::deque<StreamId> gone;
     StreamId next{};  // where another pass would begin; 0-0: all were seen
 };
 
@@ -212,41 +217,101 @@ std::size_t estimated_reply_bytes(const Stream::Walk& walk) {
     return bytes;
 }
 
-Claimed claim_idle(Context& cx, const Stream& stream, const Named& named, Consumer& consumer, const AutoClaim& claim) {
+Steps claim_idle(GroupOutput& out, const Stream& stream, const Named& named, Consumer& consumer, const AutoClaim& claim,
+                 Claimed& claimed) {
     constexpr std::int64_t kLooksPerEntry = 10;
-    Claimed out;
     Group& group = named.group;
     std::int64_t left = claim.count;
     std::int64_t looks = claim.count * kLooksPerEntry;
     auto at = group.pending().lower_bound(claim.from);
     Stream::Walk walk{stream, kMinId, kMaxId};
-    DeliveryRoom room;
+    StepMeter meter;
     std::size_t reply_bytes = 0;
-    const auto count_entry = [&] { left = !cx.args.logged() && room.is_used_up(0, reply_bytes) ? 0 : left - 1; };
+    const auto count_entry = [&] { left = out.is_out_of_room(0, reply_bytes) ? 0 : left - 1; };
     while (looks-- > 0 && left > 0 && at != group.pending().end()) {
+        if (meter.add(0)) co_await kEndOfStep;
         const StreamId id = at->first;
         if (!walk.find(id)) {
-            drop_gone(cx, named, id);
-            out.gone.push_back(id);
+            drop_gone(out, named, id);
+            claimed.gone.push_back(id);
             at = group.pending().lower_bound(id);
             count_entry();
             continue;
         }
         ++at;
         Nack& nack = *group.pending_at(id);
-        if (!nack.is_idle_for(claim.min_idle_ms, cx.now())) continue;
-        group.date(id, nack, cx.now());
+        if (!nack.is_idle_for(claim.min_idle_ms, out.now)) continue;
+        group.date(id, nack, out.now);
         if (!claim.just_id) nack.count_delivery();
         group.hand_over(id, nack, consumer);
-        consumer.active_at = cx.now();
-        replicate_claim(cx, named, id, nack);
-        cx.effects.count(1);
-        out.ids.push_back(id);
+        consumer.active_at = out.now;
+        out.claim(named, id, nack);
+        out.count_change();
+        claimed.ids.push_back(id);
         if (!claim.just_id) reply_bytes += estimated_reply_bytes(walk);
         count_entry();
     }
-    if (at != group.pending().end()) out.next = at->first;
-    return out;
+    if (at != group.pending().end()) claimed.next = at->first;
+}
+
+Steps claim_and_reply(GroupOutput& out, const Stream& stream, Named named, Consumer& consumer, AutoClaim claim) {
+    Claimed claimed;
+    KEEL_AWAIT(claim_idle(out, stream, named, consumer, claim, claimed));
+    out.reply.array(3);
+    reply_id(out.reply, claimed.next);
+    out.reply.array(claimed.ids.size());
+    Stream::Walk walk{stream, kMinId, kMaxId};
+    ReplyMeter meter{out.reply};
+    for (const StreamId id : claimed.ids) {
+        if (claim.just_id)
+            reply_id(out.reply, id);
+        else if (walk.find(id))
+            reply_entry(out.reply, walk);
+        if (meter.ends_step()) co_await kEndOfStep;
+    }
+    out.reply.array(claimed.gone.size());
+    for (const StreamId id : claimed.gone) {
+        reply_id(out.reply, id);
+        if (meter.ends_step()) co_await kEndOfStep;
+    }
+}
+
+class LongAutoClaim final : public GroupEdit {
+  public:
+    LongAutoClaim(const Context& cx, const Stream& stream, const AutoClaim& claim, std::uint64_t entries)
+        : GroupEdit(cx, entries), stream_(stream), claim_(claim) {
+        add_stream(stream);
+    }
+
+  private:
+    Steps edit(GroupOutput& out) override {
+        const std::span<const Bytes> words = arguments().words();
+        const Named named{words[1], words[2], copy_of(stream_, words[2])};
+        Consumer& consumer = named.group.add(words[3], out.now);
+        consumer.seen_at = out.now;
+        return claim_and_reply(out, stream_, named, consumer, claim_);
+    }
+
+    const Stream& stream_;
+    const AutoClaim claim_;
+};
+
+std::unique_ptr<Precomputation> plan_autoclaim(Context& cx, PrecomputationInputs& inputs) {
+    const Entry* const entry = inputs.read(cx.next_key());
+    if (entry == nullptr || entry->type() != Type::stream) return nullptr;
+    const Stream& stream = *stream_of(entry);
+    const Group* const group = stream.group(cx.args.next<Bytes>());
+    cx.args.skip(1);
+    const Result<AutoClaim> claim = read_autoclaim(cx.args);
+    if (group == nullptr || !claim) return nullptr;
+    const std::uint64_t entries = std::min<std::uint64_t>(static_cast<std::uint64_t>(claim->count), group->pending().size());
+    if (entries < GroupEdit::min_changes(stream)) return nullptr;
+    return std::make_unique<LongAutoClaim>(cx, stream, *claim, entries);
+}
+
+bool has_long_count(std::span<const Bytes> words) {
+    constexpr std::size_t kOptionsAt = 6;
+    return std::ranges::any_of(words.subspan(kOptionsAt), is_long_count);
 }
 
 // XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]
@@ -255,24 +320,20 @@ Status xautoclaim(Context& cx) {
     const auto name = cx.args.next<Bytes>();
     const auto consumer_name = cx.args.next<Bytes>();
     KEEL_TRY(const AutoClaim claim, read_autoclaim(cx.args));
+    const auto long_claim = take_precomputed<LongAutoClaim>(cx);
     KEEL_TRY(Stream* const stream, read_stream_to_modify(cx, key));
     Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return no_key_or_group(key.text, name);
 
     const Named named{key.text, name, *group};
-    const Claimed claimed = claim_idle(cx, *stream, named, see_consumer(cx, named, consumer_name), claim);
-    cx.reply().array(3);
-    reply_id(cx.reply(), claimed.next);
-    cx.reply().array(claimed.ids.size());
-    Stream::Walk walk{*stream, kMinId, kMaxId};
-    for (const StreamId id : claimed.ids) {
-        if (claim.just_id)
-            reply_id(cx.reply(), id);
-        else if (walk.find(id))
-            reply_entry(cx.reply(), walk);
+    Consumer& consumer = see_consumer(cx, named, consumer_name);
+    if (long_claim && long_claim->is_complete(cx)) {
+        long_claim->apply(*stream);
+        long_claim->send(cx);
+        return {};
     }
-    cx.reply().array(claimed.gone.size());
-    for (const StreamId id : claimed.gone) reply_id(cx.reply(), id);
+    GroupOutput out{cx};
+    claim_and_reply(out, *stream, named, consumer, claim).finish();
     return {};
 }
 
@@ -298,6 +359,8 @@ constexpr CommandSpec kClaimRows[] = {
      .flags = Flag::write | Flag::fast,
      .categories = Category::stream,
      .keys = one_key(Use::rw | Use::erase),
+     .precompute = plan_autoclaim,
+     .may_be_long = has_long_count,
      .group = keel::Group::stream,
      .since = "6.2.0",
      .complexity = "O(N) where N is the number of ids looked at",

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/stream/group.h"
 
+#include <unordered_map>
+
 #include "datatypes/encodings/relocate.h"
 #include "protocol/base/string_memory.h"
 
@@ -20,20 +22,33 @@ Group::Group(StreamId last, std::int64_t entries_read, MemoryCounter memory)
     *memory.bytes() += allocation_size(sizeof(Group));
 }
 
-Group::Group(const Group& other, MemoryCounter memory) : Group(other.last_id, other.read, memory) {
-    for (const auto& [name, consumer] : other.consumers_) {
-        Consumer& copy = add(name, consumer->seen_at);
-        copy.active_at = consumer->active_at;
-        copy.pending.insert(consumer->pending.begin(), consumer->pending.end());
+Steps Group::copy_from(const Group& other, const Consumer* omitted) {
+    StepMeter meter;
+    std::unordered_map<const Consumer*, Consumer*> copies;
+    for (const auto& named : other.consumers_) {
+        const Consumer& consumer = *named.second;
+        if (&consumer == omitted) continue;
+        Consumer& copy = add(consumer.name, consumer.seen_at);
+        copy.active_at = consumer.active_at;
+        copies.emplace(&consumer, &copy);
+        if (meter.add(consumer.name.size())) co_await kEndOfStep;
     }
-    pending_.insert(other.pending_.begin(), other.pending_.end());
-    for (auto& [id, nack] : pending_) {
-        if (!nack.is_released()) nack.consumer = find(nack.consumer->name);
+    for (const auto& pending : other.pending_) {
+        Nack nack = pending.second;
+        if (meter.add(0)) co_await kEndOfStep;
+        if (!nack.is_released()) {
+            if (nack.consumer == omitted) continue;
+            nack.consumer = copies.at(nack.consumer);
+            nack.consumer->pending.insert(nack.consumer->pending.end(), pending.first);
+        }
+        pending_.emplace_hint(pending_.end(), pending.first, nack);
     }
-    if (!other.released_) return;
-    create_released();
-    released_->order.insert(other.released_->order.begin(), other.released_->order.end());
-    released_->rank.insert(other.released_->rank.begin(), other.released_->rank.end());
+    if (other.released_) create_released();
+    for (const auto& released : other.released()) {
+        released_->order.insert(released_->order.end(), released);
+        released_->rank.emplace(released.second, released.first);
+        if (meter.add(0)) co_await kEndOfStep;
+    }
 }
 
 Group::~Group() {
@@ -135,14 +150,19 @@ void Group::date(StreamId id, Nack& nack, UnixMs given_at) {
 }
 
 const Group::ByTime& Group::by_time() {
-    if (!by_time_) {
-        by_time_ = std::make_unique<ByTime>(memory());
-        *memory().bytes() += allocation_size(sizeof(ByTime));
-        for (const auto& [id, nack] : pending_) {
-            if (!nack.is_released()) by_time_->emplace(nack.given_at, id);
-        }
-    }
+    if (!by_time_) index_by_time().finish();
     return *by_time_;
+}
+
+Steps Group::index_by_time() {
+    if (by_time_) co_return;
+    by_time_ = std::make_unique<ByTime>(memory());
+    *memory().bytes() += allocation_size(sizeof(ByTime));
+    StepMeter meter;
+    for (const auto& pending : pending_) {
+        if (!pending.second.is_released()) by_time_->emplace_hint(by_time_->end(), pending.second.given_at, pending.first);
+        if (meter.add(0)) co_await kEndOfStep;
+    }
 }
 
 void Group::hand_over(StreamId id, Nack& nack, Consumer& to) {

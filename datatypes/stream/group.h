@@ -63,10 +63,12 @@ class Group {
     using Consumers = CountedMap<std::string, std::unique_ptr<Consumer>, std::less<>>;
 
     Group(StreamId last, std::int64_t entries_read, MemoryCounter memory);
-    Group(const Group& other, MemoryCounter memory);
     Group(const Group&) = delete;
     ~Group();
     Group& operator=(const Group&) = delete;
+
+    // Gives a new group the consumers and pending entries of another, except those of `omitted`, which may be null.
+    Steps copy_from(const Group& other, const Consumer* omitted);
 
     StreamId last_id;   // the last that was given to anyone
     std::int64_t read;  // how many entries of the stream, ever, come up to last_id; kReadUnknown: not known
@@ -97,6 +99,10 @@ class Group {
 
     // What is pending, the longest first. O(n log n) when first asked for.
     const ByTime& by_time();
+    // Does that work in steps, for a group that nobody else uses meanwhile.
+    Steps index_by_time();
+    // Null until one of these was called.
+    [[nodiscard]] const ByTime* time_index() const { return by_time_.get(); }
     // Leaves an id out of it whose entry is gone: it stays pending, but need not be met again.
     ByTime::const_iterator skip_time(ByTime::const_iterator at) { return by_time_->erase(at); }
 

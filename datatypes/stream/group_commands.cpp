@@ -5,6 +5,7 @@
 //     XGROUP CREATE | SETID | DESTROY | CREATECONSUMER | DELCONSUMER | HELP
 #include "datatypes/command/help.h"
 #include "datatypes/stream/families.h"
+#include "datatypes/stream/group_edit.h"
 #include "datatypes/stream/lookup.h"
 #include "datatypes/stream/replicate.h"
 
@@ -111,8 +112,10 @@ Status setid(Context& cx) {
 Status destroy(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
+    const auto edit = take_precomputed<GroupEdit>(cx);
     KEEL_TRY(const Found found, find(cx, key, name));
-    const bool removed = found.stream->remove_group(name);
+    if (edit) edit->apply(*found.stream);
+    const bool removed = edit || found.stream->remove_group(name);
     if (removed) cx.changed(key.text, events::kXGroupDestroy);  // those who wait in the group must be told
     cx.reply().integer(removed ? 1 : 0);
     return {};
@@ -139,28 +142,51 @@ Status delete_consumer(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
     const auto word = cx.args.next<Bytes>();
+    const auto edit = take_precomputed<GroupEdit>(cx);
     KEEL_TRY(const Found found, find(cx, key, name));
     if (found.group == nullptr) return no_group(key.text, name);
     Consumer* consumer = found.group->find(word);
     const std::size_t pending = consumer == nullptr ? 0 : consumer->pending.size();
     if (consumer != nullptr) {
-        found.group->remove(*consumer);
+        if (edit)
+            edit->apply(*found.stream);
+        else
+            found.group->remove(*consumer);
         told(cx, key.text, events::kXGroupDelConsumer);
     }
     cx.reply().integer(static_cast<std::int64_t>(pending));
     return {};
 }
 
+// For DESTROY and DELCONSUMER.
+std::unique_ptr<Precomputation> plan_removal(Context& cx, PrecomputationInputs& inputs) {
+    cx.args.rewind(2);
+    const Entry* const entry = inputs.read(cx.next_key());
+    const Stream* const stream = entry != nullptr && entry->type() == Type::stream ? stream_of(entry) : nullptr;
+    const Group* const group = stream != nullptr ? stream->group(cx.args.next<Bytes>()) : nullptr;
+    if (group == nullptr) return nullptr;
+    const bool is_of_group = !cx.args.more();
+    const Consumer* const consumer = is_of_group ? nullptr : group->find(cx.args.next<Bytes>());
+    const std::size_t removed = is_of_group ? group->pending().size() : consumer != nullptr ? consumer->pending.size() : 0;
+    constexpr std::size_t kFreedPerErased = 8;  // a whole group is freed without a search
+    const std::size_t changes = is_of_group ? removed / kFreedPerErased : removed;
+    if (changes < GroupEdit::min_changes(*stream)) return nullptr;
+    auto edit = std::make_unique<GroupEdit>(cx, changes);
+    edit->add_stream(*stream, {is_of_group ? group : nullptr, consumer});
+    return edit;
+}
+
 // ---- Rows ----
 
 constexpr CommandSpec on_group(Bytes name, Handler run, Arity arity, Flag flags, Use use, Bytes since, Bytes summary,
-                               Bytes syntax) {
+                               Bytes syntax, Planner plan = nullptr) {
     return {.name = name,
             .run = run,
             .arity = arity,
             .flags = flags,
             .categories = Category::stream,
             .keys = one_key(use, 2),
+            .precompute = plan,
             .group = keel::Group::stream,
             .since = since,
             .complexity = "O(1)",
@@ -175,11 +201,11 @@ constexpr CommandSpec kGroupSubcommands[] = {
              "Sets the last delivered ID of a consumer group.",
              "key group id-selector=(id|$) [ENTRIESREAD entries-read:integer]"),
     on_group("destroy", destroy, exactly(4), Flag::write, Use::rw | Use::erase, "5.0.0", "Removes a consumer group.",
-             "key group"),
+             "key group", plan_removal),
     on_group("createconsumer", create_consumer, exactly(5), Flag::write | Flag::denyoom, Use::rw | Use::insert, "6.2.0",
              "Creates a consumer in a group.", "key group consumer"),
     on_group("delconsumer", delete_consumer, exactly(5), Flag::write, Use::rw | Use::erase, "5.0.0",
-             "Removes a consumer and its pending entries from a group.", "key group consumer"),
+             "Removes a consumer and its pending entries from a group.", "key group consumer", plan_removal),
     help_row(keel::Group::stream),
 };
 

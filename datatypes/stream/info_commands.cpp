@@ -4,6 +4,7 @@
 //
 //     XINFO STREAM | GROUPS | CONSUMERS | HELP
 #include "datatypes/command/help.h"
+#include "datatypes/command/slicer.h"
 #include "datatypes/stream/families.h"
 #include "datatypes/stream/lookup.h"
 
@@ -95,7 +96,7 @@ std::size_t shown_of(std::size_t size, std::uint64_t count) {
     return count == 0 ? size : std::min<std::size_t>(size, count);
 }
 
-void reply_consumer(Reply& reply, Group& group, const Consumer& consumer, std::uint64_t count) {
+Steps reply_consumer(Reply& reply, Group& group, const Consumer& consumer, std::uint64_t count, ReplyMeter& meter) {
     reply.map(5);
     named(reply, "name", Bytes{consumer.name});
     named(reply, "seen-time", consumer.seen_at);
@@ -110,10 +111,11 @@ void reply_consumer(Reply& reply, Group& group, const Consumer& consumer, std::u
         reply_id(reply, *at);
         reply.integer(nack.given_at);
         reply.integer(nack.times);
+        if (meter.ends_step()) co_await kEndOfStep;
     }
 }
 
-void reply_group(Reply& reply, const Stream& stream, Bytes name, Group& group, std::uint64_t count) {
+Steps reply_group(Reply& reply, const Stream& stream, Bytes name, Group& group, std::uint64_t count, ReplyMeter& meter) {
     reply.map(group.released_count() == 0 ? 7 : 8);
     named(reply, "name", name);
     named(reply, "last-delivered-id", group.last_id);
@@ -130,22 +132,43 @@ void reply_group(Reply& reply, const Stream& stream, Bytes name, Group& group, s
         reply.bulk(at->second.owner_name());
         reply.integer(at->second.given_at);
         reply.integer(at->second.times);
+        if (meter.ends_step()) co_await kEndOfStep;
     }
     reply.bulk("consumers");
     reply.array(group.consumers().size());
-    for (const auto& [consumer_name, consumer] : group.consumers()) reply_consumer(reply, group, *consumer, count);
+    for (const auto& consumer : group.consumers()) {
+        KEEL_AWAIT(reply_consumer(reply, group, *consumer.second, count, meter));
+        if (meter.ends_step()) co_await kEndOfStep;
+    }
 }
 
-void reply_full(Reply& reply, const Stream& stream, UnixMs now, std::uint64_t count) {
-    reply.map(facts_of(stream) + 2);
+// Without the header of its map.
+Steps reply_full(Reply& reply, const Stream& stream, UnixMs now, std::uint64_t count) {
     reply_facts(reply, stream, now);
     reply.bulk("entries");
     std::size_t left = shown_of(stream.length(), count);
     reply.array(left);
-    for (Stream::Walk walk{stream, kMinId, kMaxId}; left > 0 && walk.next(); --left) reply_entry(reply, walk);
+    ReplyMeter meter{reply};
+    for (Stream::Walk walk{stream, kMinId, kMaxId}; left > 0 && walk.next(); --left) {
+        reply_entry(reply, walk);
+        if (meter.ends_step()) co_await kEndOfStep;
+    }
     reply.bulk("groups");
     reply.array(stream.groups().size());
-    for (const auto& [name, group] : stream.groups()) reply_group(reply, stream, name, *group, count);
+    for (const auto& group : stream.groups()) KEEL_AWAIT(reply_group(reply, stream, group.first, *group.second, count, meter));
+}
+
+Status show_full(Context& cx, const Key& key, const Stream& stream, std::uint64_t count) {
+    const std::uint32_t fields = facts_of(stream) + 2;
+    if (shown_of(stream.length() + stream.pending_count(), count) >= kLongReplyElements && may_slice(cx)) {
+        return cx.slicer->reply(cx, ReplyKind::map, cx.db().peek(key), [&](SlicedOutput& out) {
+            out.length = fields;
+            return reply_full(out.reply, stream, cx.now(), count);
+        });
+    }
+    cx.reply().map(fields);
+    reply_full(cx.reply(), stream, cx.now(), count).finish();
+    return {};
 }
 
 // XINFO STREAM key [FULL [COUNT count]]
@@ -164,8 +187,7 @@ Status info_stream(Context& cx) {
     }
     if (options == 3) count = cx.args.next<std::int64_t>();
     KEEL_TRY(cx.args.checked());
-    reply_full(cx.reply(), *stream, cx.now(), static_cast<std::uint64_t>(count < 0 ? kDefaultCount : count));
-    return {};
+    return show_full(cx, key, *stream, static_cast<std::uint64_t>(count < 0 ? kDefaultCount : count));
 }
 
 // ---- XINFO GROUPS, XINFO CONSUMERS ----

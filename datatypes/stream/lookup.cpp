@@ -115,11 +115,4 @@ void reply_delivery(Reply& reply, const Stream::Walk& walk, std::int64_t idle_ms
     reply.integer(times);
 }
 
-bool reply_entry(Reply& reply, const Stream& stream, StreamId id) {
-    Stream::Walk walk{stream, id, id};
-    if (!walk.next()) return false;
-    reply_entry(reply, walk);
-    return true;
-}
-
 }  // namespace keel::stream

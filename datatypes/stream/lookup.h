@@ -3,6 +3,7 @@
 // What the stream commands share: finding the stream and the group, reading ids, and replying with entries.
 #pragma once
 
+#include <utility>
 #include <vector>
 
 #include "datatypes/command/context.h"
@@ -43,11 +44,24 @@ inline constexpr ErrorText kInvalidId{"ERR Invalid stream ID specified as stream
 
 inline void reply_id(Reply& reply, StreamId id) { reply.bulk(Bytes{IdText{id}}); }
 
+// Ends a step after some entries, or after a few large ones.
+class ReplyMeter {
+  public:
+    explicit ReplyMeter(Reply& reply) : output_(reply.output()), bytes_(output_.bytes()) {}
+    [[nodiscard]] bool ends_step() {
+        const std::size_t before = std::exchange(bytes_, output_.bytes());
+        return meter_.add(bytes_ - before);
+    }
+
+  private:
+    const OutputBuffer& output_;
+    std::size_t bytes_;
+    StepMeter meter_;
+};
+
 // The entry where the walk stands: its id, and names and values in turn.
 void reply_entry(Reply& reply, const Stream::Walk& walk);
 // The same, and for how long it was pending and how often it was given before.
 void reply_delivery(Reply& reply, const Stream::Walk& walk, std::int64_t idle_ms, std::int64_t times);
-// The entry of that id; false, and no reply, if there is none.
-bool reply_entry(Reply& reply, const Stream& stream, StreamId id);
 
 }  // namespace keel::stream

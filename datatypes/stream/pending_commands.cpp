@@ -3,6 +3,10 @@
 // Streams: what consumers have pending.
 //
 //     XACK XACKDEL XPENDING
+#include <algorithm>
+#include <utility>
+
+#include "datatypes/command/slicer.h"
 #include "datatypes/stream/families.h"
 #include "datatypes/stream/lookup.h"
 #include "datatypes/stream/references.h"
@@ -125,28 +129,53 @@ void reply_pending(Reply& reply, StreamId id, const Nack& nack, UnixMs now) {
     reply.integer(nack.times);
 }
 
-void reply_details(Context& cx, const Group& group, const Question& question) {
-    const Consumer* consumer = question.consumer ? group.find(*question.consumer) : nullptr;
-    if (question.consumer && consumer == nullptr) return cx.reply().empty_array();
-    DeferredLength entries = cx.reply().deferred_array();
-    std::int64_t shown = 0;
-    const auto show = [&](StreamId id, const Nack& nack) {
-        if (!nack.is_idle_for(question.min_idle_ms, cx.now())) return;
-        reply_pending(cx.reply(), id, nack, cx.now());
-        ++shown;
-    };
-    if (consumer != nullptr) {
-        const auto& ids = consumer->pending;
-        for (auto at = ids.lower_bound(question.from); at != ids.end() && *at <= question.to && shown < question.count;
-             ++at)
-            show(*at, group.pending().at(*at));
-    } else {
-        const auto& ids = group.pending();
-        for (auto at = ids.lower_bound(question.from);
-             at != ids.end() && at->first <= question.to && shown < question.count; ++at)
-            show(at->first, at->second);
+// `ids` are those of the group or of one consumer.
+template <typename Ids>
+Steps reply_details(Reply& reply, const Group& group, const Ids& ids, Question question, UnixMs now, std::size_t& shown) {
+    StepMeter meter;
+    for (auto at = ids.lower_bound(question.from); at != ids.end() && std::cmp_less(shown, question.count); ++at) {
+        StreamId id;
+        const Nack* nack = nullptr;
+        if constexpr (std::is_same_v<Ids, Group::Pending>) {
+            id = at->first;
+            nack = &at->second;
+        } else {
+            id = *at;
+            nack = &group.pending().at(id);
+        }
+        if (id > question.to) break;
+        if (nack->is_idle_for(question.min_idle_ms, now)) {
+            reply_pending(reply, id, *nack, now);
+            ++shown;
+        }
+        if (meter.add(nack->owner_name().size())) co_await kEndOfStep;
     }
-    entries.end(static_cast<std::size_t>(shown));
+}
+
+// With IDLE, it may look at every pending entry, although that takes little time for each.
+bool is_long(const Question& question, std::size_t pending) {
+    constexpr std::size_t kSkippedPerShown = 32;
+    if (question.min_idle_ms != 0 && pending >= kSkippedPerShown * kLongReplyElements) return true;
+    return pending >= kLongReplyElements && std::cmp_greater_equal(question.count, kLongReplyElements);
+}
+
+Status show_details(Context& cx, const Entry& entry, const Group& group, const Question& question) {
+    const Consumer* consumer = question.consumer ? group.find(*question.consumer) : nullptr;
+    if (question.consumer && consumer == nullptr) {
+        cx.reply().empty_array();
+        return {};
+    }
+    const auto steps = [&](Reply& reply, std::size_t& shown) {
+        return consumer != nullptr ? reply_details(reply, group, consumer->pending, question, cx.now(), shown)
+                                   : reply_details(reply, group, group.pending(), question, cx.now(), shown);
+    };
+    if (is_long(question, consumer != nullptr ? consumer->pending.size() : group.pending().size()) && may_slice(cx))
+        return cx.slicer->reply(cx, ReplyKind::array, &entry, [&](SlicedOutput& out) { return steps(out.reply, out.length); });
+    DeferredLength entries = cx.reply().deferred_array();
+    std::size_t shown = 0;
+    steps(cx.reply(), shown).finish();
+    entries.end(shown);
+    return {};
 }
 
 // XPENDING key group [[IDLE min-idle-time] start end count [consumer]]
@@ -154,13 +183,13 @@ Status xpending(Context& cx) {
     const Key key = cx.next_key();
     const auto name = cx.args.next<Bytes>();
     KEEL_TRY(const Question question, read_question(cx.args));
-    KEEL_TRY(const Stream* stream, read_stream(cx, key));
+    const Entry* entry = cx.read(key);
+    KEEL_TRY(expect_type(entry, Type::stream));
+    const Stream* stream = stream_of(entry);
     const Group* group = stream != nullptr ? stream->group(name) : nullptr;
     if (group == nullptr) return no_key_or_group(key.text, name);
-    if (question.detailed)
-        reply_details(cx, *group, question);
-    else
-        reply_summary(cx.reply(), *group);
+    if (question.detailed) return show_details(cx, *entry, *group, question);
+    reply_summary(cx.reply(), *group);
     return {};
 }
 

@@ -39,13 +39,7 @@ Result<Range> read_range(Args& args, Stream::Walk::Way way) {
 bool is_long(const Stream& stream, const Range& range) {
     const auto most = static_cast<std::uint64_t>(range.count.value_or(std::numeric_limits<std::int64_t>::max()));
     if (std::min(most, stream.length()) < kLongReplyElements) return false;
-    const std::uint64_t per_block = std::max<std::uint64_t>(stream.length() / stream.blocks().size(), 1);
-    std::uint64_t entries = 0;
-    for (auto at = stream.blocks().lower_bound(range.from); at != stream.blocks().end() && at->first <= range.to; ++at) {
-        entries += per_block;
-        if (entries >= kLongReplyElements) return true;
-    }
-    return false;
+    return stream.estimate_entries(range.from, range.to, kLongReplyElements) >= kLongReplyElements;
 }
 
 Steps range_in_steps(const Stream& stream, Range range, Stream::Walk::Way way, SlicedOutput& out) {

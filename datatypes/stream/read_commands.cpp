@@ -15,8 +15,11 @@
 // What a group gives out is replicated as XCLAIMs and the group's new position; an XREADGROUP itself never is.
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <deque>
+
 #include "datatypes/stream/families.h"
-#include "datatypes/stream/delivery_room.h"
+#include "datatypes/stream/group_edit.h"
 #include "datatypes/stream/lookup.h"
 #include "datatypes/stream/replicate.h"
 #include "protocol/base/number.h"
@@ -53,11 +56,10 @@ struct Request {
     std::span<const Bytes> keys{};
     std::span<const Bytes> ids{};
     std::size_t ids_at = 0;  // where the ids stand in the request
-    mutable DeliveryRoom room{};
 
     // Whether a group's reply for one stream ends after so many entries, which are at least one.
-    [[nodiscard]] bool is_complete(Context& cx, std::size_t shown) const {
-        return shown == count || (!cx.args.logged() && room.is_used_up(cx.reply().output().bytes()));
+    [[nodiscard]] bool is_complete(GroupOutput& out, std::size_t shown) const {
+        return shown == count || out.is_out_of_room(out.reply.output().bytes());
     }
 };
 
@@ -65,6 +67,7 @@ struct Request {
 struct Source {
     const Stream* stream = nullptr;  // null: no such key
     Group* group = nullptr;
+    Consumer* consumer = nullptr;
     StreamId after{};       // entries above this one are wanted
     bool fresh = false;     // ">": those that the group has given to no one
     bool resolved = false;  // "$" or "+": stood for `after`
@@ -141,16 +144,16 @@ Status read_position(Bytes word, bool of_group, Source& out) {
     return {};
 }
 
-Result<std::vector<Source>> find_sources(Context& cx, const Request& request) {
+// A plan does not change the groups that it finds.
+Result<std::vector<Source>> find_sources(const Request& request, KeyReader read) {
     std::vector<Source> out;
     out.reserve(request.keys.size());
     for (std::size_t i = 0; i < request.keys.size(); ++i) {
-        Source source;
-        if (!request.of_group) {
-            KEEL_TRY(source.stream, read_stream(cx, Key{request.keys[i]}));
-        } else {
-            KEEL_TRY(Stream* const stream, read_stream_to_modify(cx, Key{request.keys[i]}));
-            source.stream = stream;
+        const Entry* const entry = read(Key{request.keys[i]});
+        KEEL_TRY(expect_type(entry, Type::stream));
+        Source source{.stream = stream_of(entry)};
+        if (request.of_group) {
+            auto* const stream = const_cast<Stream*>(source.stream);
             source.group = stream != nullptr ? stream->group(request.group) : nullptr;
             if (source.group == nullptr) {
                 return no_key_or_group(request.keys[i], request.group, " in XREADGROUP with GROUP option");
@@ -162,77 +165,81 @@ Result<std::vector<Source>> find_sources(Context& cx, const Request& request) {
     return out;
 }
 
-// visit(id, since when it is pending) for what is pending in the group of a stream, the longest first, until it returns
-// false. Entries released by XNACK come first.
-template <typename F>
-void each_pending(const Source& source, F&& visit) {
+// Since when the entry is pending that is so for longest. Entries released by XNACK come first.
+std::optional<UnixMs> longest_pending(const Source& source) {
     for (const auto& [rank, id] : source.group->released()) {
-        if (source.stream->contains(id) && !visit(id, UnixMs{0})) return;
+        if (source.stream->contains(id)) return UnixMs{0};
     }
     const Group::ByTime& ids = source.group->by_time();
-    for (auto at = ids.begin(); at != ids.end();) {
-        if (!source.stream->contains(at->second)) {
-            at = source.group->skip_time(at);
-            continue;
-        }
-        if (!visit(at->second, at->first)) return;
-        ++at;
+    for (auto at = ids.begin(); at != ids.end(); at = source.group->skip_time(at)) {
+        if (source.stream->contains(at->second)) return at->first;
     }
+    return std::nullopt;
 }
 
-// Since when the entry is pending that is so for longest.
-std::optional<UnixMs> longest_pending(const Source& source) {
-    std::optional<UnixMs> out;
-    each_pending(source, [&out](StreamId, UnixMs given_at) {
-        out = given_at;
-        return false;
-    });
-    return out;
+// In the same order, up to `count` of the entries that have been pending since `until` or longer.
+Steps find_overdue(const Source& source, UnixMs until, std::uint64_t count, std::deque<StreamId>& ids) {
+    if (until < 0) co_return;
+    StepMeter meter;
+    Stream::Walk walk{*source.stream, kMinId, kMaxId};
+    const auto wants_more = [&] { return count == 0 || ids.size() < count; };
+    for (auto at = source.group->released().begin(); at != source.group->released().end() && wants_more(); ++at) {
+        if (walk.find(at->second)) ids.push_back(at->second);
+        if (meter.add(0)) co_await kEndOfStep;
+    }
+    const Group::ByTime& by_time = source.group->by_time();
+    for (auto at = by_time.begin(); at != by_time.end() && at->first <= until && wants_more();) {
+        if (walk.find(at->second))
+            ids.push_back((at++)->second);
+        else
+            at = source.group->skip_time(at);
+        if (meter.add(0)) co_await kEndOfStep;
+    }
 }
 
 // Whether there is something to answer with.
-bool is_served(const Context& cx, const Request& request, const Source& source) {
+bool is_served(UnixMs now, const Request& request, const Source& source) {
     if (source.stream == nullptr) return false;
     if (source.group != nullptr && !source.fresh) return true;  // history is answered, even an empty one
     const auto last = source.stream->last_live();
     if (last && *last > (source.fresh ? source.group->last_id : source.after)) return true;
     if (!request.claim_ms) return false;
     const auto given_at = longest_pending(source);
-    return given_at && *given_at <= cx.now() - *request.claim_ms;
+    return given_at && *given_at <= now - *request.claim_ms;
 }
 
 // ---- Replying ----
 
-void reply_entries(Context& cx, const Request& request, const Source& source) {
-    DeferredLength entries = cx.reply().deferred_array();
-    std::size_t shown = 0;
-    if (const auto from = source.after.next()) {
-        for (Stream::Walk walk{*source.stream, *from, kMaxId}; walk.next();) {
-            reply_entry(cx.reply(), walk);
-            if (++shown == request.count) break;
-        }
+Steps reply_entries(Reply& reply, const Request& request, const Source& source, std::size_t& shown) {
+    const auto from = source.after.next();
+    ReplyMeter meter{reply};
+    for (Stream::Walk walk{*source.stream, from.value_or(kMaxId), kMaxId}; from && walk.next();) {
+        reply_entry(reply, walk);
+        if (++shown == request.count) break;
+        if (meter.ends_step()) co_await kEndOfStep;
     }
-    entries.end(shown);
 }
 
 // What the consumer was given before and has not acknowledged. Counts as one more delivery.
-void reply_history(Context& cx, const Request& request, const Source& source, Consumer& consumer) {
-    DeferredLength entries = cx.reply().deferred_array();
-    std::size_t shown = 0;
+Steps reply_history(GroupOutput& out, const Request& request, const Source& source, std::size_t& shown) {
+    const CountedSet<StreamId>& pending = source.consumer->pending;
     const auto from = source.after.next();
-    auto at = from ? consumer.pending.lower_bound(*from) : consumer.pending.end();
-    for (; at != consumer.pending.end() && (shown == 0 || !request.is_complete(cx, shown)); ++at, ++shown) {
-        if (reply_entry(cx.reply(), *source.stream, *at)) {
+    ReplyMeter meter{out.reply};
+    Stream::Walk walk{*source.stream, kMinId, kMaxId};
+    auto at = from ? pending.lower_bound(*from) : pending.end();
+    for (; at != pending.end() && (shown == 0 || !request.is_complete(out, shown)); ++at, ++shown) {
+        if (walk.find(*at)) {
+            reply_entry(out.reply, walk);
             Nack& nack = *source.group->pending_at(*at);
-            source.group->date(*at, nack, cx.now());
+            source.group->date(*at, nack, out.now);
             nack.count_delivery();
-            continue;
+        } else {
+            out.reply.array(2);
+            reply_id(out.reply, *at);
+            out.reply.null_array();
         }
-        cx.reply().array(2);
-        reply_id(cx.reply(), *at);
-        cx.reply().null_array();
+        if (meter.ends_step()) co_await kEndOfStep;
     }
-    entries.end(shown);
 }
 
 // The group's position moves on to this entry.
@@ -246,63 +253,178 @@ void move_on(const Stream& stream, Group& group, StreamId id) {
     group.last_id = id;
 }
 
-// What is pending for long enough becomes this consumer's. Returns how many entries those are.
-std::size_t reply_overdue(Context& cx, const Request& request, const Source& source, const Named& named,
-                          Consumer& consumer) {
-    const UnixMs until = cx.now() - *request.claim_ms;
-    std::vector<StreamId> ids;  // first all, as each moves to the end when it is claimed
-    each_pending(source, [&](StreamId id, UnixMs given_at) {
-        if (given_at > until) return false;
-        ids.push_back(id);
-        return ids.size() != request.count;
-    });
-    std::size_t shown = 0;
+// What is pending for long enough becomes this consumer's.
+Steps reply_overdue(GroupOutput& out, const Request& request, const Source& source, const Named& named,
+                    std::size_t& shown) {
+    std::deque<StreamId> ids;  // first all, as each moves to the end when it is claimed
+    KEEL_AWAIT(find_overdue(source, out.now - *request.claim_ms, request.count, ids));
+    ReplyMeter meter{out.reply};
+    Stream::Walk walk{*source.stream, kMinId, kMaxId};
     for (const StreamId id : ids) {
         Nack& nack = *named.group.pending_at(id);
-        Stream::Walk walk{*source.stream, id, id};
-        walk.next();
-        reply_delivery(cx.reply(), walk, cx.now() - nack.given_at, nack.times);
+        walk.find(id);
+        reply_delivery(out.reply, walk, out.now - nack.given_at, nack.times);
         nack.count_delivery();
-        named.group.date(id, nack, cx.now());
-        named.group.hand_over(id, nack, consumer);
-        consumer.active_at = cx.now();
-        replicate_claim(cx, named, id, nack);
-        if (request.is_complete(cx, ++shown)) break;
+        named.group.date(id, nack, out.now);
+        named.group.hand_over(id, nack, *source.consumer);
+        source.consumer->active_at = out.now;
+        out.claim(named, id, nack);
+        if (request.is_complete(out, ++shown)) break;
+        if (meter.ends_step()) co_await kEndOfStep;
     }
-    if (shown != 0) cx.effects.count(1);
-    return shown;
+    if (shown != 0) out.count_change();
 }
 
-// What the group has given to no one. `shown` entries stand in the array already. Returns how many there are then.
-std::size_t reply_fresh(Context& cx, const Request& request, const Source& source, const Named& named,
-                        Consumer& consumer, std::size_t shown) {
+// What the group has given to no one. `shown` entries stand in the array already.
+Steps reply_fresh(GroupOutput& out, const Request& request, const Source& source, const Named& named,
+                  std::size_t& shown) {
     const std::size_t before = shown;
     const auto from = source.group->last_id.next();
+    ReplyMeter meter{out.reply};
     for (Stream::Walk walk{*source.stream, from.value_or(kMaxId), kMaxId}; from && walk.next();) {
+        if (shown == before && !request.no_ack) out.begin_delivery(named);
         move_on(*source.stream, *source.group, walk.id());
         if (request.claim_ms)
-            reply_delivery(cx.reply(), walk, 0, 0);
+            reply_delivery(out.reply, walk, 0, 0);
         else
-            reply_entry(cx.reply(), walk);
+            reply_entry(out.reply, walk);
         if (!request.no_ack) {
-            const Nack& nack = source.group->give(walk.id(), consumer, cx.now());
-            consumer.active_at = cx.now();
-            replicate_claim(cx, named, walk.id(), nack);
+            const Nack& nack = source.group->give(walk.id(), *source.consumer, out.now);
+            source.consumer->active_at = out.now;
+            out.claim(named, walk.id(), nack);
         }
-        if (request.is_complete(cx, ++shown)) break;
+        if (request.is_complete(out, ++shown)) break;
+        if (meter.ends_step()) co_await kEndOfStep;
     }
-    if (shown == before) return shown;
-    replicate_position(cx, named);
-    cx.effects.count(1);
-    return shown;
+    if (shown == before) co_return;
+    out.position(named);
+    out.count_change();
 }
 
-void reply_given(Context& cx, const Request& request, const Source& source, const Named& named, Consumer& consumer) {
-    DeferredLength entries = cx.reply().deferred_array();
-    std::size_t shown = request.claim_ms ? reply_overdue(cx, request, source, named, consumer) : 0;
-    if (shown == 0 || !request.is_complete(cx, shown)) shown = reply_fresh(cx, request, source, named, consumer, shown);
-    entries.end(shown);
+// The same key may be named twice, and what the first got is not left for the second: so the length comes last.
+Steps reply_sources(GroupOutput& out, const Request& request, std::span<const Source> sources) {
+    DeferredLength streams = out.reply.protocol() == 2 ? out.reply.deferred_array() : out.reply.deferred_map();
+    std::size_t served = 0;
+    for (std::size_t i = 0; i < sources.size(); ++i) {
+        const Source& source = sources[i];
+        if (!is_served(out.now, request, source)) continue;
+        ++served;
+        if (out.reply.protocol() == 2) out.reply.array(2);
+        out.reply.bulk(request.keys[i]);
+        DeferredLength entries = out.reply.deferred_array();
+        std::size_t shown = 0;
+        if (source.group == nullptr) {
+            KEEL_AWAIT(reply_entries(out.reply, request, source, shown));
+        } else if (!source.fresh) {
+            KEEL_AWAIT(reply_history(out, request, source, shown));
+        } else {
+            const Named named{request.keys[i], request.group, *source.group};
+            if (request.claim_ms) KEEL_AWAIT(reply_overdue(out, request, source, named, shown));
+            if (shown == 0 || !request.is_complete(out, shown)) KEEL_AWAIT(reply_fresh(out, request, source, named, shown));
+        }
+        entries.end(shown);
+    }
+    streams.end(served);
 }
+
+bool is_any_served(UnixMs now, const Request& request, std::span<const Source> sources) {
+    return std::ranges::any_of(sources, [&](const Source& source) { return is_served(now, request, source); });
+}
+
+// ---- In slices ----
+
+// With CLAIM, it may only have built the index by time, and have no reply.
+class LongRead final : public GroupEdit {
+  public:
+    LongRead(const Context& cx, bool of_group, std::vector<Source> sources, std::uint64_t entries)
+        : GroupEdit(cx, entries), sources_(std::move(sources)) {
+        Args own = arguments();
+        request_ = *read_request(own, of_group);
+        for (const Source& source : sources_) {
+            if (of_group) add_stream(*source.stream);
+        }
+    }
+
+    bool has_reply = false;
+
+  private:
+    Steps edit(GroupOutput& out) override {
+        for (Source& source : sources_) {
+            if (!request_.of_group) break;
+            source.group = &copy_of(*source.stream, request_.group);
+            source.consumer = &source.group->add(request_.consumer, out.now);
+            source.consumer->seen_at = out.now;
+            if (request_.claim_ms) KEEL_AWAIT(source.group->index_by_time());
+        }
+        has_reply = is_any_served(out.now, request_, sources_);
+        if (has_reply) KEEL_AWAIT(reply_sources(out, request_, sources_));
+    }
+
+    Request request_;
+    std::vector<Source> sources_;
+};
+
+// Counting ends at `enough`.
+std::uint64_t count_overdue(const Group& group, UnixMs until, std::uint64_t enough) {
+    std::uint64_t count = group.released_count();
+    const Group::ByTime& by_time = *group.time_index();
+    for (auto at = by_time.begin(); at != by_time.end() && at->first <= until && count < enough; ++at) ++count;
+    return count;
+}
+
+std::uint64_t count_history(const Consumer* consumer, StreamId after, std::uint64_t enough) {
+    if (consumer == nullptr || consumer->pending.size() < enough) return 0;
+    std::uint64_t count = 0;
+    for (auto at = consumer->pending.upper_bound(after); at != consumer->pending.end() && count < enough; ++at) ++count;
+    return count;
+}
+
+// 0 if the request is short for this stream. Otherwise an upper bound of the entries that it handles.
+std::uint64_t long_entries(UnixMs now, const Request& request, const Source& source) {
+    if (source.stream == nullptr) return 0;
+    const Stream& stream = *source.stream;
+    const Group* const group = source.group;
+    const std::uint64_t pending = group != nullptr ? group->pending().size() : 0;
+    if (stream.length() + pending < kMinLongCount) return 0;
+    const std::uint64_t enough = group != nullptr ? GroupEdit::min_changes(stream) : kMinLongCount;
+    if (request.claim_ms && group->time_index() == nullptr && pending >= enough) return pending;
+    const std::uint64_t most = std::min(request.count != 0 ? request.count : UINT64_MAX, stream.length() + pending);
+    if (most < enough) return 0;
+    std::uint64_t entries = 0;
+    if (group != nullptr && !source.fresh)
+        entries = count_history(group->find(request.consumer), source.after, enough);
+    else
+        entries = stream.estimate_entries(source.fresh ? group->last_id : source.after, kMaxId, enough);
+    if (source.fresh && request.claim_ms && group->time_index() != nullptr)
+        entries += count_overdue(*group, now - *request.claim_ms, enough);
+    return entries >= enough ? most : 0;
+}
+
+template <bool kOfGroup>
+std::unique_ptr<Precomputation> plan_read(Context& cx, PrecomputationInputs& inputs) {
+    const Result<Request> request = read_request(cx.args, kOfGroup);
+    if (!request) return nullptr;
+    Result<std::vector<Source>> sources = find_sources(*request, [&inputs](const Key& key) { return inputs.read(key); });
+    if (!sources) return nullptr;
+    std::uint64_t entries = 0;
+    std::uint64_t copied_bytes = 0;
+    for (const Source& source : *sources) {
+        entries += long_entries(cx.now(), *request, source);
+        if (kOfGroup) copied_bytes += source.stream->group_bytes();
+    }
+    if (entries == 0 || copied_bytes > PoolRoom::free_bytes() / 4) return nullptr;
+    return std::make_unique<LongRead>(cx, kOfGroup, std::move(*sources), entries);
+}
+
+// Most requests have a small COUNT.
+template <bool kOfGroup>
+bool may_read_long(std::span<const Bytes> words) {
+    Args args{words, 1};
+    const Result<Request> request = read_request(args, kOfGroup);
+    return request && (request->count == 0 || request->count >= kMinLongCount || request->claim_ms);
+}
+
+// ---- The commands ----
 
 // Puts what "$" meant into the words to run again with.
 std::vector<std::string> resolved_words(const Context& cx, const Request& request, std::span<const Source> sources) {
@@ -339,36 +461,39 @@ Status wait_or_leave(Context& cx, const Request& request, std::span<const Source
                     .instead = request.of_group ? std::vector<std::string>{} : resolved_words(cx, request, sources)});
 }
 
-void reply_source(Context& cx, const Request& request, std::size_t i, const Source& source, Consumer* consumer) {
-    if (cx.reply().protocol() == 2) cx.reply().array(2);
-    cx.reply().bulk(request.keys[i]);
-    if (source.group == nullptr) return reply_entries(cx, request, source);
-    const Named named{request.keys[i], request.group, *source.group};
-    if (!source.fresh) return reply_history(cx, request, source, *consumer);
-    reply_given(cx, request, source, named, *consumer);
+Result<std::vector<Source>> open_sources(Context& cx, const Request& request) {
+    KEEL_TRY(std::vector<Source> sources, find_sources(request, [&](const Key& key) -> const Entry* {
+                 return request.of_group ? cx.read_to_modify(key) : cx.read(key);
+             }));
+    for (std::size_t i = 0; request.of_group && i < sources.size(); ++i)
+        sources[i].consumer = &see_consumer(cx, {request.keys[i], request.group, *sources[i].group}, request.consumer);
+    return sources;
+}
+
+void apply_to_sources(LongRead& long_read, const Request& request, std::span<Source> sources) {
+    if (!request.of_group) return;
+    for (Source& source : sources) {
+        auto& stream = const_cast<Stream&>(*source.stream);
+        long_read.apply(stream);
+        source.group = stream.group(request.group);
+        source.consumer = source.group->find(request.consumer);
+    }
 }
 
 Status read(Context& cx, bool of_group) {
     KEEL_TRY(const Request request, read_request(cx.args, of_group));
-    KEEL_TRY(const std::vector<Source> sources, find_sources(cx, request));
-    std::size_t served = 0;
-    std::vector<Consumer*> consumers(sources.size(), nullptr);
-    for (std::size_t i = 0; i < sources.size(); ++i) {
-        served += is_served(cx, request, sources[i]) ? 1 : 0;
-        if (of_group) {
-            consumers[i] = &see_consumer(cx, {request.keys[i], request.group, *sources[i].group}, request.consumer);
+    const auto long_read = take_precomputed<LongRead>(cx);
+    KEEL_TRY(std::vector<Source> sources, open_sources(cx, request));
+    if (long_read && long_read->is_complete(cx)) {
+        apply_to_sources(*long_read, request, sources);
+        if (long_read->has_reply) {
+            long_read->send(cx);
+            return {};
         }
     }
-    if (served == 0) return wait_or_leave(cx, request, sources);
-    // The same key may be named twice, and what the first got is not left for the second: so the length comes last.
-    DeferredLength streams = cx.reply().protocol() == 2 ? cx.reply().deferred_array() : cx.reply().deferred_map();
-    std::size_t shown = 0;
-    for (std::size_t i = 0; i < sources.size(); ++i) {
-        if (!is_served(cx, request, sources[i])) continue;
-        reply_source(cx, request, i, sources[i], consumers[i]);
-        ++shown;
-    }
-    streams.end(shown);
+    if (!is_any_served(cx.now(), request, sources)) return wait_or_leave(cx, request, sources);
+    GroupOutput out{cx};
+    reply_sources(out, request, sources).finish();
     return {};
 }
 
@@ -407,6 +532,8 @@ constexpr CommandSpec kReadRows[] = {
      .categories = Category::stream,
      .keys = streams_of(1),
      .find_keys = keys_of_xread,
+     .precompute = plan_read<false>,
+     .may_be_long = may_read_long<false>,
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(N) for each stream, where N is the number of entries returned",
@@ -419,6 +546,8 @@ constexpr CommandSpec kReadRows[] = {
      .categories = Category::stream,
      .keys = streams_of(4),
      .find_keys = keys_of_xreadgroup,
+     .precompute = plan_read<true>,
+     .may_be_long = may_read_long<true>,
      .group = keel::Group::stream,
      .since = "5.0.0",
      .complexity = "O(N) for each stream, where N is the number of entries returned",

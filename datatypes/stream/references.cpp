@@ -15,12 +15,6 @@ constexpr ErrorText kOtherCount{"ERR The `numids` parameter must match the numbe
 constexpr ErrorText kTrimTooLarge{
     "OOM The trim needs more memory than is free within 'memory-limit'. Remove fewer entries at a time"};
 
-std::uint64_t pending_count(const Stream& stream) {
-    std::uint64_t count = 0;
-    for (const auto& [name, group] : stream.groups()) count += group->pending().size();
-    return count;
-}
-
 // How many entries the threshold of a trim covers. Counting ends at `most`.
 std::uint64_t covered_entries(const Stream& stream, const Trim& trim, std::uint64_t most) {
     if (trim.most != 0) most = std::min(most, static_cast<std::uint64_t>(trim.most));
@@ -90,7 +84,7 @@ Status check_trim(const Context& cx, const Stream& stream, const Trim& trim, Ref
     constexpr std::uint64_t kCollectedIdBytes = 2 * sizeof(StreamId);
     constexpr std::uint64_t kPropagatedIdBytes = 160;  // as an argument, and in the buffers of the AOF and the replicas
     if (references == References::keep || trim.by == Trim::By::none) return {};
-    const std::uint64_t pending = pending_count(stream);
+    const std::uint64_t pending = stream.pending_count();
     if (pending == 0) return {};
     const bool erases = references == References::erase;
     const std::uint64_t commands = !cx.effects.heard() ? 0 : erases ? stream.groups().size() : 1;
@@ -105,21 +99,23 @@ Trimmed trim_with(Stream& stream, const Trim& trim, References references) {
     if (references == References::keep) return {.entries = stream.trim(trim)};
     Trimmed out;
     if (references == References::erase) {
-        out.entries = stream.trim_if(trim, kMaxId, [&](StreamId id) {
+        const auto note_pending = [&](StreamId id) {
             if (is_pending(stream, id)) out.chosen.push_back(id);
             return true;
-        });
+        };
+        out.entries = stream.trim_if(trim, kMaxId, note_pending, stream.pending_count() == 0);
         for (const StreamId id : out.chosen) forget_everywhere(stream, id);
         return out;
     }
     StreamId read_by_all = kMaxId;
     for (const auto& [name, group] : stream.groups()) read_by_all = std::min(read_by_all, group->last_id);
-    const bool may_leave_gaps = pending_count(stream) != 0;
-    out.entries = stream.trim_if(trim, read_by_all, [&](StreamId id) {
+    const bool may_leave_gaps = stream.pending_count() != 0;
+    const auto is_acknowledged = [&](StreamId id) {
         if (is_pending(stream, id)) return false;
         if (may_leave_gaps) out.chosen.push_back(id);
         return true;
-    });
+    };
+    out.entries = stream.trim_if(trim, read_by_all, is_acknowledged, !may_leave_gaps);
     if (!out.chosen.empty() && (stream.length() == 0 || stream.first_id() > out.chosen.back())) out.chosen.clear();
     return out;
 }

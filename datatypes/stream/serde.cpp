@@ -17,6 +17,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "datatypes/core/loading_in_steps.h"
 #include "datatypes/core/rdb_tags.h"
 #include "datatypes/core/serde.h"
 #include "datatypes/stream/block_checker.h"
@@ -65,19 +66,17 @@ StreamId id_of(Bytes raw) { return {load_big(raw.data()), load_big(raw.data() + 
 
 class StreamLoader {
   public:
-    StreamLoader(RdbTag tag, Loader& in, const Encodings& settings)
-        : tag_(tag), in_(in), stream_(std::make_unique<Stream>(settings)) {}
+    StreamLoader(RdbTag tag, Loader& in, const Encodings& settings, Status& status)
+        : tag_(tag), in_(in), status_(status), stream_(std::make_unique<Stream>(settings)) {}
 
-    Result<ValueRef> load() {
-        KEEL_TRY(load_blocks());
-        KEEL_TRY(load_facts());
-        KEEL_TRY(const std::uint64_t groups, in_.count(5));
-        for (std::uint64_t i = 0; i < groups; ++i) KEEL_TRY(load_group());
-        if (tag_ >= RdbTag::stream4) {
-            KEEL_TRY(load_producers());
-        }
-        return ValueRef{.type = Type::stream, .payload = stream_.release()};
+    // Each part does nothing after an error.
+    Steps load() {
+        KEEL_AWAIT(each(1 + kIdBytes + 1, &StreamLoader::load_block));
+        if (status_) status_ = load_facts();
+        for (std::uint64_t groups = count(5); groups > 0 && status_; --groups) KEEL_AWAIT(load_group());
+        if (status_ && tag_ >= RdbTag::stream4) status_ = load_producers();
     }
+    [[nodiscard]] ValueRef release() { return {.type = Type::stream, .payload = stream_.release()}; }
 
   private:
     struct Given {
@@ -85,17 +84,24 @@ class StreamLoader {
         std::int64_t times;
     };
 
-    Status load_blocks() {
-        KEEL_TRY(const std::uint64_t blocks, in_.count(1 + kIdBytes + 1));
-        for (std::uint64_t i = 0; i < blocks; ++i) {
-            KEEL_TRY(const Bytes raw, in_.string());
-            if (raw.size() != kIdBytes) return kBadBlockId;
-            const StreamId master = id_of(raw);
-            if (i != 0 && master <= last_) return kUnsorted;
-            KEEL_TRY(const Bytes block, in_.string());
-            KEEL_TRY(last_, check_block(block, master));
-            stream_->adopt_block(master, Listpack::copy_of(block).release());
-        }
+    Steps each(std::uint64_t least_bytes_each, Status (StreamLoader::*load_one)()) {
+        return load_counted(in_, least_bytes_each, status_, [this, load_one] { return (this->*load_one)(); });
+    }
+    std::uint64_t count(std::uint64_t least_bytes_each) {
+        if (!status_) return 0;
+        const Result<std::uint64_t> many = in_.count(least_bytes_each);
+        if (!many) status_ = many.error();
+        return many.value_or(0);
+    }
+
+    Status load_block() {
+        KEEL_TRY(const Bytes raw, in_.string());
+        if (raw.size() != kIdBytes) return kBadBlockId;
+        const StreamId master = id_of(raw);
+        if (!stream_->blocks().empty() && master <= last_) return kUnsorted;
+        KEEL_TRY(const Bytes block, in_.string());
+        KEEL_TRY(last_, check_block(block, master));
+        stream_->adopt_block(master, Listpack::copy_of(block).release());
         return {};
     }
 
@@ -116,7 +122,19 @@ class StreamLoader {
         return {};
     }
 
-    Status load_group() {
+    Steps load_group() {
+        status_ = begin_group();
+        KEEL_AWAIT(each(kIdBytes + 8 + 1, &StreamLoader::load_pending));
+        for (std::uint64_t consumers = count(1 + 8 + 1); consumers > 0 && status_; --consumers) {
+            status_ = begin_consumer();
+            KEEL_AWAIT(each(kIdBytes, &StreamLoader::load_given));
+            co_await kEndOfStep;
+        }
+        if (tag_ >= RdbTag::stream5) KEEL_AWAIT(each(kIdBytes, &StreamLoader::load_released));
+        if (status_ && !pending_.empty()) status_ = kNobodys;
+    }
+
+    Status begin_group() {
         KEEL_TRY(const Bytes view, in_.string());
         const Blob name{view};
         KEEL_TRY(const StreamId last, load_id());
@@ -126,62 +144,48 @@ class StreamLoader {
             read = static_cast<std::int64_t>(told);
             if (read < kReadUnknown) return kBadRead;
         }
-        Group* group = stream_->add_group(name, last, read);
-        if (group == nullptr) return kGroupTwice;
-        absl::btree_map<StreamId, Given> pending;
-        KEEL_TRY(load_pending(pending));
-        KEEL_TRY(const std::uint64_t consumers, in_.count(1 + 8 + 1));
-        for (std::uint64_t i = 0; i < consumers; ++i) KEEL_TRY(load_consumer(*group, pending));
-        if (tag_ >= RdbTag::stream5) {
-            KEEL_TRY(load_released(*group, pending));
-        }
-        return pending.empty() ? Status{} : Status{kNobodys};
+        group_ = stream_->add_group(name, last, read);
+        return group_ != nullptr ? Status{} : Status{kGroupTwice};
     }
 
-    Status load_released(Group& group, absl::btree_map<StreamId, Given>& pending) {
-        KEEL_TRY(const std::uint64_t count, in_.count(kIdBytes));
-        for (std::uint64_t i = 0; i < count; ++i) {
-            KEEL_TRY(const Bytes raw, in_.raw(kIdBytes));
-            const auto found = pending.find(id_of(raw));
-            if (found == pending.end()) return kBadReleased;
-            group.release(found->first).times = found->second.times;
-            pending.erase(found);
-        }
+    Status load_released() {
+        KEEL_TRY(const Bytes raw, in_.raw(kIdBytes));
+        const auto found = pending_.find(id_of(raw));
+        if (found == pending_.end()) return kBadReleased;
+        group_->release(found->first).times = found->second.times;
+        pending_.erase(found);
         return {};
     }
 
-    Status load_pending(absl::btree_map<StreamId, Given>& pending) {
-        KEEL_TRY(const std::uint64_t count, in_.count(kIdBytes + 8 + 1));
-        for (std::uint64_t i = 0; i < count; ++i) {
-            KEEL_TRY(const Bytes raw, in_.raw(kIdBytes));
-            const StreamId id = id_of(raw);
-            KEEL_TRY(const UnixMs at, load_time());
-            KEEL_TRY(const std::uint64_t times, in_.length());
-            const std::size_t before = pending.size();
-            pending.try_emplace(pending.end(), id, Given{at, static_cast<std::int64_t>(times)});
-            if (pending.size() == before) return kPendingTwice;
-        }
-        return {};
+    Status load_pending() {
+        KEEL_TRY(const Bytes raw, in_.raw(kIdBytes));
+        const StreamId id = id_of(raw);
+        KEEL_TRY(const UnixMs at, load_time());
+        KEEL_TRY(const std::uint64_t times, in_.length());
+        const std::size_t before = pending_.size();
+        pending_.try_emplace(pending_.end(), id, Given{at, static_cast<std::int64_t>(times)});
+        return pending_.size() != before ? Status{} : Status{kPendingTwice};
     }
 
-    Status load_consumer(Group& group, absl::btree_map<StreamId, Given>& pending) {
+    Status begin_consumer() {
         KEEL_TRY(const Bytes view, in_.string());
         const Blob name{view};
-        if (group.find(name) != nullptr) return kConsumerTwice;
+        if (group_->find(name) != nullptr) return kConsumerTwice;
         KEEL_TRY(const UnixMs seen_at, load_time());
-        Consumer& consumer = group.add(name, seen_at);
-        consumer.active_at = seen_at;
+        consumer_ = &group_->add(name, seen_at);
+        consumer_->active_at = seen_at;
         if (tag_ >= RdbTag::stream3) {
-            KEEL_TRY(consumer.active_at, load_time());
+            KEEL_TRY(consumer_->active_at, load_time());
         }
-        KEEL_TRY(const std::uint64_t count, in_.count(kIdBytes));
-        for (std::uint64_t i = 0; i < count; ++i) {
-            KEEL_TRY(const Bytes raw, in_.raw(kIdBytes));
-            const auto found = pending.find(id_of(raw));
-            if (found == pending.end()) return kNotPending;
-            group.give(found->first, consumer, found->second.at).times = found->second.times;
-            pending.erase(found);
-        }
+        return {};
+    }
+
+    Status load_given() {
+        KEEL_TRY(const Bytes raw, in_.raw(kIdBytes));
+        const auto found = pending_.find(id_of(raw));
+        if (found == pending_.end()) return kNotPending;
+        group_->give(found->first, *consumer_, found->second.at).times = found->second.times;
+        pending_.erase(found);
         return {};
     }
 
@@ -229,8 +233,12 @@ class StreamLoader {
 
     RdbTag tag_;
     Loader& in_;
+    Status& status_;
     std::unique_ptr<Stream> stream_;
     StreamId last_{};  // of the blocks so far
+    Group* group_ = nullptr;
+    Consumer* consumer_ = nullptr;
+    absl::btree_map<StreamId, Given> pending_;  // of the group, until its owner is known
 };
 
 // ---- Saving ----
@@ -359,8 +367,16 @@ Steps save(const ValueRef& value, RdbTag tag, Saver& out) {
     return save_stream(*static_cast<const Stream*>(value.payload), tag, out);
 }
 
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out) {
+    StreamLoader loader{tag, in, settings, out.status};
+    KEEL_AWAIT(loader.load());
+    if (out.status) out.value.adopt(loader.release());
+}
+
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {
-    return StreamLoader{tag, in, settings}.load();
+    LoadOutcome out;
+    load_in_steps(tag, in, settings, out).finish();
+    return out.take();
 }
 
 }  // namespace keel::stream

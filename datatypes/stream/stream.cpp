@@ -43,16 +43,20 @@ Steps Stream::copy_from(const Stream& other) {
         co_await kEndOfStep;
     }
     if (other.producers != nullptr) producers = std::make_unique<Producers>(*other.producers);
-    if (other.groups_ != nullptr) groups_ = other.copy_groups();
+    if (other.groups_ != nullptr) KEEL_AWAIT(other.copy_groups(groups_, {}));
 }
 
-std::unique_ptr<Stream::CountedGroups> Stream::copy_groups() const {
-    auto copy = std::make_unique<CountedGroups>();
-    for (const auto& [name, group] : groups()) {
-        const auto added = copy->by_name.emplace(name, std::make_unique<Group>(*group, MemoryCounter{&copy->bytes}));
-        copy->bytes += allocation_size(added.first->first);
+Steps Stream::copy_groups(std::unique_ptr<CountedGroups>& copy, Omitted omitted) const {
+    copy = std::make_unique<CountedGroups>();
+    for (const auto& named : groups()) {
+        const Group& group = *named.second;
+        if (&group == omitted.group) continue;
+        auto empty = std::make_unique<Group>(group.last_id, group.read, MemoryCounter{&copy->bytes});
+        const auto added = copy->by_name.emplace(named.first, std::move(empty)).first;
+        copy->bytes += allocation_size(added->first);
+        KEEL_AWAIT(added->second->copy_from(group, omitted.consumer));
+        co_await kEndOfStep;
     }
-    return copy;
 }
 
 Stream::~Stream() {
@@ -182,7 +186,7 @@ bool Stream::trim_first_block(const BlockView& block, const Trim& trim) {
     return is_live;
 }
 
-std::uint64_t Stream::trim_if(const Trim& trim, StreamId until, TrimFilter may_remove) {
+std::uint64_t Stream::trim_if(const Trim& trim, StreamId until, TrimFilter may_remove, bool accepts_all) {
     const std::uint64_t before = length_;
     for (auto at = blocks_.begin(); at != blocks_.end() && at->first <= until;) {
         if (trim.by == Trim::By::length && length_ <= trim.length) break;
@@ -190,6 +194,12 @@ std::uint64_t Stream::trim_if(const Trim& trim, StreamId until, TrimFilter may_r
         const auto entries = static_cast<std::uint64_t>(block.count());
         if (trim.most != 0 && before - length_ + entries > static_cast<std::uint64_t>(trim.most)) break;
         const bool whole = trim.by == Trim::By::length ? length_ - entries >= trim.length : block.last().id < trim.id;
+        const auto next = std::next(at);
+        if (whole && accepts_all && (until >= last_id || (next != blocks_.end() && next->first <= until))) {
+            length_ -= entries;
+            at = drop_block(at);
+            continue;
+        }
         const std::uint64_t removed = trim_within(at, at == blocks_.begin() ? first_offset_ : 0, trim,
                                                   [&](StreamId id) { return id <= until && may_remove(id); });
         if (!whole) break;
@@ -222,6 +232,14 @@ std::optional<StreamId> Stream::last_live() const {
     Walk walk{*this, kMinId, kMaxId, Walk::Way::down};
     if (!walk.next()) return std::nullopt;
     return walk.id();
+}
+
+std::uint64_t Stream::estimate_entries(StreamId from, StreamId to, std::uint64_t enough) const {
+    const std::uint64_t per_block = std::max<std::uint64_t>(length_ / std::max<std::size_t>(blocks_.size(), 1), 1);
+    std::uint64_t entries = 0;
+    for (auto at = blocks_.lower_bound(from); at != blocks_.end() && at->first <= to && entries < enough; ++at)
+        entries += per_block;
+    return entries;
 }
 
 StreamId Stream::trim_edge() const {
@@ -265,6 +283,12 @@ bool Stream::remove_group(Bytes name) {
     groups_->bytes -= allocation_size(found->first);
     groups_->by_name.erase(found);
     return true;
+}
+
+std::size_t Stream::pending_count() const {
+    std::size_t count = 0;
+    for (const auto& [name, group] : groups()) count += group->pending().size();
+    return count;
 }
 
 bool Stream::has_gaps_from(StreamId from) const {
@@ -365,10 +389,13 @@ bool Stream::Walk::find(StreamId id) {
 void Stream::begin_compaction() {
     constexpr std::size_t kMaxCopiedBytes = std::size_t{64} * 1024;
     if (block_tree_bytes(blocks_.size()) <= kMaxCopiedBytes) blocks_ = Blocks{blocks_};
-    if (groups_ != nullptr && groups_->bytes <= kMaxCopiedBytes)
-        groups_ = copy_groups();
-    else if (groups_ != nullptr)
+    if (groups_ != nullptr && groups_->bytes <= kMaxCopiedBytes) {
+        std::unique_ptr<CountedGroups> copy;
+        copy_groups(copy, {}).finish();
+        exchange_groups(copy);
+    } else if (groups_ != nullptr) {
         groups_->compaction = compact_groups(groups_->by_name);
+    }
     if (producers != nullptr && producers->memory() <= kMaxCopiedBytes)
         producers = std::make_unique<Producers>(*producers);
 }

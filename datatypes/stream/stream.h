@@ -56,7 +56,7 @@ class Stream {
     Stream(const Stream&) = delete;
     Stream& operator=(const Stream&) = delete;
     ~Stream();
-    // Makes a new stream a copy of another. Groups and producers are copied in one step.
+    // Makes a new stream a copy of another. Its producers are copied in one step.
     Steps copy_from(const Stream& other);
 
     StreamId last_id{};
@@ -83,12 +83,15 @@ class Stream {
     // Trims entry by entry, even if `trim` is approximate, and removes only entries up to `until` that `may_remove`
     // accepts. As in Redis, it ends with the first block that the threshold does not cover completely.
     using TrimFilter = absl::FunctionRef<bool(StreamId)>;
-    std::uint64_t trim_if(const Trim& trim, StreamId until, TrimFilter may_remove);
+    // `accepts_all` promises that it accepts each of them, so whole blocks are removed without asking.
+    std::uint64_t trim_if(const Trim& trim, StreamId until, TrimFilter may_remove, bool accepts_all = false);
     // Sets last_id, which must not be below a live entry.
     void set_last_id(StreamId id);
     [[nodiscard]] bool contains(StreamId id) const;
     // The id of the last live entry; none in an empty stream.
     [[nodiscard]] std::optional<StreamId> last_live() const;
+    // About how many entries have IDs in [from, to], judged by their blocks. Counting ends at `enough`.
+    [[nodiscard]] std::uint64_t estimate_entries(StreamId from, StreamId to, std::uint64_t enough) const;
     // The first entry that would be looked at by a trim (a deleted one too); kMaxId in an empty stream.
     [[nodiscard]] StreamId trim_edge() const;
 
@@ -99,6 +102,23 @@ class Stream {
     // Null if there is one of that name.
     Group* add_group(Bytes name, StreamId last, std::int64_t entries_read);
     bool remove_group(Bytes name);
+    // Of all groups together.
+    [[nodiscard]] std::size_t pending_count() const;
+    [[nodiscard]] std::size_t group_bytes() const { return groups_ != nullptr ? groups_->bytes : 0; }
+
+    // The counter cannot be a member of the stream, which defragmentation moves.
+    struct CountedGroups {
+        std::size_t bytes = 0;
+        Groups by_name{MemoryCounter{&bytes}};
+        Steps compaction{};  // of large groups, during a pass
+    };
+    struct Omitted {
+        const Group* group = nullptr;
+        const Consumer* consumer = nullptr;
+    };
+    // Creates a copy of the groups in `copy`, without their indexes by time.
+    Steps copy_groups(std::unique_ptr<CountedGroups>& copy, Omitted omitted) const;
+    void exchange_groups(std::unique_ptr<CountedGroups>& others) { groups_.swap(others); }
 
     // Whether deleted entries may lie above `from`: then counting from there is not possible.
     [[nodiscard]] bool has_gaps_from(StreamId from) const;
@@ -144,20 +164,12 @@ class Stream {
     };
 
   private:
-    // The counter cannot be a member of the stream, which defragmentation moves.
-    struct CountedGroups {
-        std::size_t bytes = 0;
-        Groups by_name{MemoryCounter{&bytes}};
-        Steps compaction{};  // of large groups, during a pass
-    };
-
     [[nodiscard]] bool is_full(const BlockView& block, std::size_t more, const BlockLimits& limits) const;
     void add_block(StreamId master, void* raw);
     Blocks::iterator drop_block(Blocks::iterator at);
     std::uint64_t trim_within(Blocks::iterator at, std::size_t offset, const Trim& trim, TrimFilter may_remove);
     bool trim_first_block(const BlockView& block, const Trim& trim);
     void find_first();
-    [[nodiscard]] std::unique_ptr<CountedGroups> copy_groups() const;
     void begin_compaction();
     std::uint64_t compact_blocks(std::uint64_t cursor);
 
@@ -174,5 +186,6 @@ class Stream {
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
 Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out);
 
 }  // namespace keel::stream

@@ -76,6 +76,7 @@ const TypeOps kOps{
     .load = load,
     .count = count,
     .clone_in_steps = clone_in_steps,
+    .load_in_steps = load_in_steps,
 };
 
 }  // namespace keel::stream

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "datatypes/command/precomputation.h"
+#include "datatypes/command/precomputed_commands.h"
 #include "datatypes/core/lookups_in_steps.h"
 #include "datatypes/encodings/listpack_index.h"
 #include "datatypes/zset/collector.h"
@@ -295,12 +296,16 @@ class Combination final : public Precomputation {
                                            : kLookupNs * first().size() * request_.inputs.size();
     }
     void write_reply_ahead(const Context& cx) { reply_.emplace(cx); }
+    void propagate_ahead(const Context& cx, Bytes target) {
+        if (request_.aggregate == Aggregate::count && cx.effects.heard()) propagated_.emplace(cx, target);
+    }
 
     Steps compute() override {
-        for (Steps steps = combine(); steps.step() && !is_refused();) co_await kEndOfStep;
+        for (Steps steps = combine(); steps.step() && !is_refused() && !has_reached_limit();) co_await kEndOfStep;
         if (is_refused()) co_return;
         if (dialect_.stores) {
             KEEL_AWAIT(result_.build(limits_));
+            if (propagated_) KEEL_AWAIT(propagated_->write(result_));
         } else if (!dialect_.counts) {
             KEEL_AWAIT(result_.sort());
             if (reply_) KEEL_AWAIT(write_members(reply_->reply()));
@@ -312,7 +317,7 @@ class Combination final : public Precomputation {
         KEEL_TRY(result_.meter().status());
         KEEL_TRY(copies_.meter().status());
         if (!dialect_.stores) return reply_ ? Status{} : result_.meter().require(result_.member_bytes());
-        if (request_.aggregate != Aggregate::count || !cx.effects.heard()) return {};
+        if (request_.aggregate != Aggregate::count || !cx.effects.heard() || propagated_) return {};
         return result_.meter().require(kPropagatedCopies * result_.member_bytes());
     }
 
@@ -323,17 +328,23 @@ class Combination final : public Precomputation {
         write_members(out).finish();
     }
     [[nodiscard]] ZSet take_set() { return std::move(result_).finish(limits_); }
-    [[nodiscard]] Aggregate aggregate() const { return request_.aggregate; }
+    // After the result was stored. Older servers lack AGGREGATE COUNT.
+    void propagate(Context& cx, const Key& target) {
+        if (request_.aggregate != Aggregate::count || cx.effects.dirty() == 0) return;
+        if (propagated_) return propagated_->send(cx);
+        replicate_result(cx, target.text, cx.db().peek(target));
+    }
 
   private:
     [[nodiscard]] const Input& first() const { return request_.inputs[0]; }
     [[nodiscard]] std::span<const Input> others() const { return std::span{request_.inputs}.subspan(1); }
 
+    [[nodiscard]] bool has_reached_limit() const { return request_.limit != 0 && common_ == request_.limit; }
     [[nodiscard]] bool is_refused() { return result_.meter().has_refused() || copies_.meter().has_refused(); }
 
     Steps combine() {
         if (dialect_.kind == Kind::join) return join_all(request_.inputs, request_.aggregate, result_);
-        if (dialect_.counts && request_.limit != 0) {
+        if (dialect_.counts && request_.limit != 0 && !reply_) {
             first().each([this](Bytes member, double score) {
                 return !common_score(request_, member, score) || ++common_ != request_.limit;
             });
@@ -345,6 +356,7 @@ class Combination final : public Precomputation {
 
     Steps intersect() {
         const auto add_if_common = [this](Bytes member, double score) {
+            if (has_reached_limit()) return true;
             const std::optional<double> all = common_score(request_, member, score);
             if (all && !dialect_.counts) result_.add(member, *all);
             common_ += all ? 1 : 0;
@@ -417,6 +429,7 @@ class Combination final : public Precomputation {
     Collector copies_;  // of one side of a difference
     std::int64_t common_ = 0;
     std::optional<PrecomputedReply> reply_;
+    std::optional<PropagatedResult> propagated_;
 };
 
 // ---- Commands ----
@@ -428,20 +441,25 @@ class Combination final : public Precomputation {
 
 template <CombineDialect kDialect>
 std::unique_ptr<Precomputation> plan_combination(Context& cx, PrecomputationInputs& inputs) {
-    if (kDialect.stores) cx.args.skip(1);
-    Result<Request> request = read_request(cx, kDialect, [&inputs](const Key& key) { return inputs.read(key); });
-    if (!request || request->limit != 0) return nullptr;  // with a LIMIT it usually ends early
-    const ResultMeter meter{cx, ResultMeter::Pace::sliced};
-    auto combination = std::make_unique<Combination>(cx, std::move(*request), kDialect, meter);
-    if (!kDialect.stores) combination->write_reply_ahead(cx);
-    return combination;
+    const Bytes target = kDialect.stores ? cx.args.next<Bytes>() : Bytes{};
+    const Result<Request> request = read_request(cx, kDialect, [&inputs](const Key& key) { return inputs.read(key); });
+    if (!request) return nullptr;
+    const auto make = [&] {
+        const ResultMeter meter{cx, ResultMeter::Pace::sliced};
+        auto combination = std::make_unique<Combination>(cx, *request, kDialect, meter);
+        if (kDialect.stores)
+            combination->propagate_ahead(cx, target);
+        else
+            combination->write_reply_ahead(cx);
+        return combination;
+    };
+    return request->limit != 0 ? unless_it_ends_early(make) : make();
 }
 
 void store_combination(Context& cx, const Key& target, Combination& combination, Kind kind) {
     constexpr std::array kEvents = {events::kZUnionStore, events::kZInterStore, events::kZDiffStore};  // by Kind
     store_result(cx, target, combination.take_set(), kEvents[static_cast<std::size_t>(kind)]);
-    if (combination.aggregate() == Aggregate::count && cx.effects.dirty() != 0)
-        replicate_result(cx, target.text, cx.db().peek(target));
+    combination.propagate(cx, target);
 }
 
 Status run_combination(Context& cx, const CombineDialect& dialect) {

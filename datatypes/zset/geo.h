@@ -79,6 +79,7 @@ class Area {
     // decides which members COUNT ANY selects.
     [[nodiscard]] std::vector<Interval> cells_in_redis_order() const;
     [[nodiscard]] bool is_polygon() const { return shape_ == Shape::polygon; }
+    [[nodiscard]] std::size_t vertex_count() const { return vertices_.size(); }
 
   private:
     enum class Shape : std::uint8_t { circle, box, polygon };

@@ -15,6 +15,9 @@
 #include <vector>
 
 #include "datatypes/command/peer_rules.h"
+#include "datatypes/command/precomputation.h"
+#include "datatypes/core/sort_in_steps.h"
+#include "datatypes/keyspace/unfreed_bytes.h"
 #include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/geo_words.h"
@@ -271,6 +274,14 @@ struct Hit {
     std::size_t turn;  // among equally far ones the first found comes first
 };
 
+struct Better {
+    Order order;
+    bool operator()(const Hit& a, const Hit& b) const {
+        if (a.distance == b.distance) return a.turn < b.turn;
+        return (a.distance < b.distance) == (order == Order::nearest);
+    }
+};
+
 // What was found; once as many as are wanted, the best of it.
 class Hits {
   public:
@@ -283,15 +294,34 @@ class Hits {
         if (query_.count == 0 || hits_.size() < query_.count) {
             if (hits_.size() == hits_.capacity() && !meter_.add(2 * hits_.size() * sizeof(Hit))) return false;
             hits_.push_back(hit);
-            if (hits_.size() != query_.count) return true;
-            if (query_.any) return false;
-            std::make_heap(hits_.begin(), hits_.end(), better);  // the worst on top
-        } else if (better(hit, hits_.front())) {
+            if (query_.count != 0 && !query_.any) std::push_heap(hits_.begin(), hits_.end(), better);  // the worst on top
+            return !query_.any || hits_.size() != query_.count;
+        }
+        if (better(hit, hits_.front())) {
             std::pop_heap(hits_.begin(), hits_.end(), better);
             hits_.back() = hit;
             std::push_heap(hits_.begin(), hits_.end(), better);
         }
         return true;
+    }
+
+    // So that no step has to copy them all.
+    void reserve(std::size_t candidates) {
+        const std::size_t most = query_.count == 0 ? candidates : std::min<std::size_t>(candidates, query_.count);
+        if (most * sizeof(Hit) <= PoolRoom::free_bytes() / 2) hits_.reserve(most);
+    }
+    Steps sort() {
+        if (query_.order == Order::none) return {};
+        return sort_in_steps(std::span{hits_}, 0, hits_.size(), Better{query_.order});
+    }
+    [[nodiscard]] const std::vector<Hit>& all() const { return hits_; }
+    // Returning many megabytes to the kernel takes milliseconds.
+    void free_later(LazyFree& lazy_free) {
+        constexpr std::size_t kMaxFreedAtOnce = std::size_t{1} << 20;
+        const std::size_t bytes = hits_.capacity() * sizeof(Hit);
+        if (bytes <= kMaxFreedAtOnce) return;
+        const auto garbage = std::make_shared<std::vector<Hit>>(std::move(hits_));
+        lazy_free.submit(0, counted_as_unfreed(bytes, [garbage] { *garbage = std::vector<Hit>{}; }), bytes);
     }
 
     std::vector<Hit> finish() && {
@@ -300,30 +330,50 @@ class Hits {
     }
 
   private:
-    struct Better {
-        Order order;
-        bool operator()(const Hit& a, const Hit& b) const {
-            if (a.distance == b.distance) return a.turn < b.turn;
-            return (a.distance < b.distance) == (order == Order::nearest);
-        }
-    };
-
     const GeoQuery& query_;
     ResultMeter& meter_;
     std::vector<Hit> hits_;
     std::size_t turn_ = 0;
 };
 
-std::vector<Hit> search(const ZSetView& set, const GeoQuery& query, ResultMeter& meter) {
+// Returns nothing if it would have to look at more than `max_looks` members.
+std::optional<std::vector<Hit>> search(const ZSetView& set, const GeoQuery& query, ResultMeter& meter,
+                                       std::size_t max_looks) {
     const geo::Area& area = *query.area;
     Hits hits{query, meter};
     // A packed set is walked whole.
     const auto intervals = set.is_big() ? area.cover() : std::vector<Interval>{{0, geo::kScoreEnd}};
     set.each_in(intervals, [&](double score, Spot spot) {
         const auto distance = area.within(score);
-        return !distance || hits.add(*distance, score, spot);
+        return --max_looks != 0 && (!distance || hits.add(*distance, score, spot));
     });
+    if (max_looks == 0) return std::nullopt;
     return std::move(hits).finish();
+}
+
+// The members in the intervals of an area. The set has the skiplist encoding.
+std::size_t count_candidates(const ZSetView& set, std::span<const Interval> intervals) {
+    std::size_t count = 0;
+    for (const Interval& interval : intervals)
+        count += set.ranks(ScoreRange{.min = interval.from, .max = interval.until}).count;
+    return count;
+}
+
+// The same search in steps, up to the sorted hits.
+Steps search_in_steps(ZSetView set, const GeoQuery& query, Hits& hits) {
+    const std::vector<Interval> intervals = query.area->cover();
+    hits.reserve(count_candidates(set, intervals));
+    StepMeter meter;
+    bool wants_more = true;
+    for (const Interval& interval : intervals) {
+        SkipList::Place at = set.big().order.seek(ScoreCut{interval.from, false});
+        for (; wants_more && at && at.score() < interval.until; at.step()) {
+            if (const auto distance = query.area->within(at.score()))
+                wants_more = hits.add(*distance, at.score(), Spot{at.member()});
+            if (meter.add(sizeof(geo::Position) * query.area->vertex_count())) co_await kEndOfStep;
+        }
+    }
+    KEEL_AWAIT(hits.sort());
 }
 
 // Redis and Valkey propagate COUNT ANY as it is, so a replay has to select the members that they selected.
@@ -342,40 +392,110 @@ std::vector<Hit> search_in_redis_order(const ZSetView& set, const GeoQuery& quer
 
 // ---- Showing and storing ----
 
-void show_hits(Reply& reply, const ZSetView& set, const GeoQuery& query, const std::vector<Hit>& hits) {
-    reply.array(hits.size());
-    for (const Hit& hit : hits) {
-        packed::Scratch scratch;
-        if (query.shown() != 0) reply.array(1 + query.shown());
-        reply.bulk(set.text(hit.spot, scratch));
-        if (query.with_distance) geo::show_distance(reply, hit.distance / query.unit);
-        if (query.with_score) reply.integer(static_cast<std::int64_t>(hit.score));
-        if (query.with_position) geo::show_position(reply, geo::decode(hit.score));
-    }
+void show_hit(Reply& reply, const ZSetView& set, const GeoQuery& query, const Hit& hit) {
+    packed::Scratch scratch;
+    if (query.shown() != 0) reply.array(1 + query.shown());
+    reply.bulk(set.text(hit.spot, scratch));
+    if (query.with_distance) geo::show_distance(reply, hit.distance / query.unit);
+    if (query.with_score) reply.integer(static_cast<std::int64_t>(hit.score));
+    if (query.with_position) geo::show_position(reply, geo::decode(hit.score));
 }
 
-Status store_hits(Context& cx, const ZSetView& set, const GeoQuery& query, const std::vector<Hit>& hits, Event event) {
-    Collector found{hits.size(), ResultMeter{cx}};
-    for (const Hit& hit : hits) {
-        packed::Scratch scratch;
-        const Bytes member = set.text(hit.spot, scratch);
-        found.add(member, query.store_distances ? hit.distance / query.unit : hit.score);
+void show_hits(Reply& reply, const ZSetView& set, const GeoQuery& query, const std::vector<Hit>& hits) {
+    reply.array(hits.size());
+    for (const Hit& hit : hits) show_hit(reply, set, query, hit);
+}
+
+Steps show_in_steps(ZSetView set, GeoQuery query, ResultMeter meter, LazyFree& lazy_free, SlicedOutput& out) {
+    Hits hits{query, meter};
+    KEEL_AWAIT(search_in_steps(set, query, hits));
+    if (meter.has_refused()) co_return out.reply.error(meter.status().error());
+    out.length = hits.all().size();
+    StepMeter step;
+    for (const Hit& hit : hits.all()) {
+        const std::size_t before = out.reply.output().bytes();
+        show_hit(out.reply, set, query, hit);
+        if (step.add(out.reply.output().bytes() - before)) co_await kEndOfStep;
     }
+    hits.free_later(lazy_free);
+}
+
+// Returns the size of the member.
+std::size_t collect_hit(Collector& found, const ZSetView& set, const GeoQuery& query, const Hit& hit) {
+    packed::Scratch scratch;
+    const Bytes member = set.text(hit.spot, scratch);
+    found.add(member, query.store_distances ? hit.distance / query.unit : hit.score);
+    return member.size();
+}
+
+// Redis lacks BYPOLYGON, and with COUNT another server can select other members (ANY, equal distances).
+bool propagates_result(const GeoQuery& query, std::size_t hits) {
+    return query.any || (query.count != 0 && hits == query.count) || query.area->is_polygon();
+}
+
+// `propagated` is null unless the commands were written ahead.
+Status store_found(Context& cx, const GeoQuery& query, Collector& found, Event event, PropagatedResult* propagated) {
     KEEL_TRY(found.meter().status());
-    // Redis lacks BYPOLYGON, and with COUNT another server can select other members (ANY, equal distances).
-    const bool limited = query.any || (query.count != 0 && hits.size() == query.count);
-    const bool propagates_result = (limited || query.area->is_polygon()) && cx.effects.heard();
-    if (propagates_result) {
+    const std::size_t hits = found.members().size();
+    const bool propagates = propagates_result(query, hits) && cx.effects.heard();
+    if (propagates && propagated == nullptr) {
         KEEL_TRY(found.meter().require(kPropagatedCopies * found.member_bytes()));
     }
     store_result(cx, *query.target, std::move(found).finish(limits_of(cx.settings)), event);
-    if (hits.size() > 1) cx.effects.count(hits.size() - 1);
-    if (propagates_result && cx.effects.dirty() != 0)
+    if (hits > 1) cx.effects.count(hits - 1);
+    if (!propagates || cx.effects.dirty() == 0) return {};
+    if (propagated != nullptr)
+        propagated->send(cx);
+    else
         replicate_result(cx, query.target->text, cx.db().peek(*query.target));
     return {};
 }
 
-Status find(Context& cx, const GeoDialect& dialect) {
+// A long search whose result is stored.
+class StoredSearch final : public Precomputation {
+  public:
+    StoredSearch(const Context& cx, const ZSetView& set, GeoQuery query)
+        : found(0, ResultMeter{cx, ResultMeter::Pace::sliced}),
+          set_(set),
+          query_(std::move(query)),
+          limits_(limits_of(cx.settings)),
+          hits_(query_, found.meter()) {
+        if (cx.effects.heard()) propagated.emplace(cx, query_.target->text);
+        query_.target.reset();  // it refers to an argument
+    }
+
+    [[nodiscard]] std::uint64_t estimated_ns() const override {
+        constexpr std::uint64_t kCandidateNs = 200;
+        return kCandidateNs * count_candidates(set_, query_.area->cover());
+    }
+    Steps compute() override {
+        KEEL_AWAIT(search_in_steps(set_, query_, hits_));
+        found.reserve(hits_.all().size());
+        StepMeter step;
+        for (const Hit& hit : hits_.all()) {
+            if (found.meter().has_refused()) co_return;
+            if (step.add(collect_hit(found, set_, query_, hit))) co_await kEndOfStep;
+        }
+        KEEL_AWAIT(found.build(limits_));
+        if (propagated && propagates_result(query_, hits_.all().size())) KEEL_AWAIT(propagated->write(found));
+    }
+
+    Collector found;
+    std::optional<PropagatedResult> propagated;
+
+  private:
+    const ZSetView set_;
+    GeoQuery query_;
+    const Limits limits_;
+    Hits hits_;
+};
+
+struct GeoKeys {
+    std::optional<Key> target;
+    Key source;
+};
+
+GeoKeys read_keys(Context& cx, const GeoDialect& dialect) {
     std::optional<Key> target;
     if (dialect.stores) target = cx.next_key();
     const Key key = cx.next_key();
@@ -383,16 +503,49 @@ Status find(Context& cx, const GeoDialect& dialect) {
         const std::span<const Bytes> words = cx.args.words();
         if (const std::size_t at = target_at(words, options_at(dialect.center)); at != 0) target = Key{words[at]};
     }
-    KEEL_TRY(const ZSetView set, read_set(cx, key));
-    KEEL_TRY(const GeoQuery query, Reader(cx, dialect, set).read(target));
-    const bool as_peer = query.any && replays_peer(cx);
+    return {target, key};
+}
+
+template <GeoDialect kDialect>
+std::unique_ptr<Precomputation> plan_stored_search(Context& cx, PrecomputationInputs& inputs) {
+    const GeoKeys keys = read_keys(cx, kDialect);
+    const Entry* const entry = inputs.read(keys.source);
+    if (!keys.target || entry == nullptr || entry->type() != Type::zset) return nullptr;
+    const ZSetView set{entry->value()};
+    if (!set.is_big() || set.size() < kLongReplyElements) return nullptr;
+    const Result<GeoQuery> query = Reader(cx, kDialect, set).read(keys.target);
+    if (!query || (query->any && replays_peer(cx))) return nullptr;
+    const auto make = [&] { return std::make_unique<StoredSearch>(cx, set, *query); };
+    return query->any ? unless_it_ends_early(make) : make();
+}
+
+Status find(Context& cx, const GeoDialect& dialect) {
+    const GeoKeys keys = read_keys(cx, dialect);
+    const Entry* const entry = cx.read(keys.source);
+    KEEL_TRY(expect_type(entry, Type::zset));
+    const ZSetView set = entry == nullptr ? ZSetView{} : ZSetView{entry->value()};
+    KEEL_TRY(const GeoQuery query, Reader(cx, dialect, set).read(keys.target));
+    const Event event = dialect.stores ? events::kGeoSearchStore : events::kGeoRadiusStore;
+    if (const auto stored = query.target ? take_precomputed<StoredSearch>(cx) : nullptr)
+        return store_found(cx, query, stored->found, event, stored->propagated ? &*stored->propagated : nullptr);
+    const bool may_be_sliced = !query.target && set.is_big() && may_slice(cx);
     ResultMeter meter{cx};
-    const std::vector<Hit> hits = as_peer ? search_in_redis_order(set, query, meter) : search(set, query, meter);
+    const std::optional<std::vector<Hit>> hits =
+        query.any && replays_peer(cx) ? search_in_redis_order(set, query, meter)
+                                      : search(set, query, meter, may_be_sliced ? kLongReplyElements : SIZE_MAX);
     KEEL_TRY(meter.status());
-    if (query.target)
-        return store_hits(cx, set, query, hits, dialect.stores ? events::kGeoSearchStore : events::kGeoRadiusStore);
-    show_hits(cx.reply(), set, query, hits);
-    return {};
+    if (!hits) {
+        return cx.slicer->reply(cx, ReplyKind::array, entry, [&](SlicedOutput& out) {
+            return show_in_steps(set, query, ResultMeter{cx, ResultMeter::Pace::sliced}, cx.keyspace.lazy_free(), out);
+        });
+    }
+    if (!query.target) {
+        show_hits(cx.reply(), set, query, *hits);
+        return {};
+    }
+    Collector found{hits->size(), ResultMeter{cx}};
+    for (const Hit& hit : *hits) collect_hit(found, set, query, hit);
+    return store_found(cx, query, found, event, nullptr);
 }
 
 // GEOSEARCH key where [ASC | DESC] [COUNT n [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH], where:
@@ -471,6 +624,8 @@ constexpr CommandSpec storing(CommandSpec spec) {
     spec.flags = Flag::write | Flag::denyoom;
     spec.keys = spec.keys + behind("STORE", kFrom) + behind("STOREDIST", kFrom);
     spec.find_keys = keys_of_radius<center>;
+    spec.precompute = plan_stored_search<GeoDialect{.center = center, .may_store = true}>;
+    spec.may_be_long = [](std::span<const Bytes> words) { return target_at(words, options_at(center)) != 0; };
     return spec;
 }
 
@@ -484,6 +639,7 @@ constexpr CommandSpec kGeoSearchRows[] = {
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::geo,
      .keys = one_key(Use::ow | Use::update, 1) + one_key(Use::read, 2),
+     .precompute = plan_stored_search<GeoDialect{.stores = true}>,
      .group = Group::geo,
      .since = "6.2.0",
      .complexity = kSearchComplexity,

@@ -8,6 +8,7 @@
 // option.
 #include <optional>
 
+#include "datatypes/command/precomputation.h"
 #include "datatypes/command/slicer.h"
 #include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
@@ -138,6 +139,45 @@ Status zrangebylex(Context& cx) { return range(cx, {.by = By::text, .backwards =
 // ZREVRANGEBYLEX key max min [LIMIT offset count]
 Status zrevrangebylex(Context& cx) { return range(cx, {.by = By::text, .backwards = true}); }
 
+class RangeCopy final : public Precomputation {
+  public:
+    RangeCopy(const Context& cx, const ZSetView& set, const Run& run)
+        : members(0, ResultMeter{cx, ResultMeter::Pace::sliced}), set_(set), run_(run), limits_(limits_of(cx.settings)) {}
+
+    [[nodiscard]] std::uint64_t estimated_ns() const override {
+        constexpr std::uint64_t kCopiedNs = 80;
+        return kCopiedNs * run_.count;
+    }
+    Steps compute() override {
+        members.reserve(run_.count);
+        Steps walk = each_in_steps(set_, run_, [this](Bytes member, double score) { members.add(member, score); });
+        while (walk.step() && !members.meter().has_refused()) co_await kEndOfStep;
+        if (!members.meter().has_refused()) KEEL_AWAIT(members.build(limits_));
+    }
+
+    Collector members;
+
+  private:
+    const ZSetView set_;
+    const Run run_;
+    const Limits limits_;
+};
+
+std::unique_ptr<Precomputation> plan_range_store(Context& cx, PrecomputationInputs& inputs) {
+    cx.args.skip(1);
+    const Entry* const entry = inputs.read(cx.next_key());
+    RangeQuery query;
+    if (!read_query(cx.args, {.stores = true}, query) || entry == nullptr || entry->type() != Type::zset) return nullptr;
+    const ZSetView set{entry->value()};
+    return set.is_big() ? std::make_unique<RangeCopy>(cx, set, run_of(set, query)) : nullptr;
+}
+
+Status store_range(Context& cx, const Key& target, Collector& members) {
+    KEEL_TRY(members.meter().status());
+    store_result(cx, target, std::move(members).finish(limits_of(cx.settings)), events::kZRangeStore);
+    return {};
+}
+
 // ZRANGESTORE dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]
 Status zrangestore(Context& cx) {
     const Key target = cx.next_key();
@@ -145,15 +185,14 @@ Status zrangestore(Context& cx) {
     RangeQuery query;
     KEEL_TRY(read_query(cx.args, {.stores = true}, query));
     KEEL_TRY(const ZSetView set, read_set(cx, source));
+    if (const auto copy = take_precomputed<RangeCopy>(cx)) return store_range(cx, target, copy->members);
     const Run run = run_of(set, query);
     Collector taken{run.count, ResultMeter{cx}};
     set.each(run, [&taken](Bytes member, double score) {
         taken.add(member, score);
         return !taken.meter().has_refused();
     });
-    KEEL_TRY(taken.meter().status());
-    store_result(cx, target, std::move(taken).finish(limits_of(cx.settings)), events::kZRangeStore);
-    return {};
+    return store_range(cx, target, taken);
 }
 
 // ZCOUNT key min max
@@ -226,6 +265,7 @@ constexpr CommandSpec kRangeRows[] = {
      .flags = Flag::write | Flag::denyoom,
      .categories = Category::sortedset,
      .keys = one_key(Use::ow | Use::update, 1) + one_key(Use::read, 2),
+     .precompute = plan_range_store,
      .group = Group::sorted_set,
      .since = "6.2.0",
      .complexity = "O(log(N)+M*log(M)) where N is the size of the source and M the number of members stored",

@@ -11,6 +11,7 @@
 
 #include "datatypes/command/request_budget.h"
 #include "datatypes/command/scan_args.h"
+#include "datatypes/command/sliced_reads.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/store.h"
 #include "protocol/base/number.h"
@@ -132,6 +133,18 @@ void draw_distinct(Context& cx, const ZSetView& set, std::uint64_t count, bool w
     for (const std::uint64_t rank : ranks) set.each(set.by_rank({rank, 1}), show_one);
 }
 
+Status draw_in_slices(Context& cx, const Entry& entry, std::size_t count, bool with_scores) {
+    const ZSetView set{entry.value()};
+    return cx.slicer->reply(cx, ReplyKind::array, &entry, [&](SlicedOutput& out) {
+        out.length = with_scores && out.reply.protocol() == 2 ? 2 * count : count;
+        RandomSubset subset{cx.random, count, set.size()};
+        return each_in_steps(set, set.by_rank({0, set.size()}),
+                             [&out, subset, with_scores](Bytes member, double score) mutable {
+                                 if (subset.takes_next()) show_member(out.reply, member, score, with_scores);
+                             });
+    });
+}
+
 // ZRANDMEMBER key
 Status zrandmember_one(Context& cx, const Key& key) {
     KEEL_TRY(const ZSetView set, read_set(cx, key));
@@ -156,11 +169,16 @@ Status zrandmember(Context& cx) {
     KEEL_TRY(cx.args.done());
     if (with_scores && (count < -kMax / 2 || count > kMax / 2)) return errors::kOutOfRange;
 
-    KEEL_TRY(const ZSetView set, read_set(cx, key));
+    const Entry* entry = cx.read(key);
+    KEEL_TRY(expect_type(entry, Type::zset));
+    const ZSetView set = entry == nullptr ? ZSetView{} : ZSetView{entry->value()};
+    const std::size_t wanted = std::min(static_cast<std::size_t>(count), set.size());
     if (count == 0 || set.empty()) {
         cx.reply().empty_array();
     } else if (count < 0) {
         return draw_again_and_again(cx, set, static_cast<std::uint64_t>(-count), with_scores);
+    } else if (set.is_big() && is_long_draw(cx, *entry, wanted, set.size())) {
+        return draw_in_slices(cx, *entry, wanted, with_scores);
     } else if (static_cast<std::uint64_t>(count) >= set.size()) {
         show(cx.reply(), set, set.by_rank({0, set.size()}), with_scores);
     } else {
@@ -238,6 +256,15 @@ Status zscan(Context& cx) {
     KEEL_TRY(expect_type(entry, Type::zset));
     KEEL_TRY(const ScanOptions options, read_scan_options(cx.args, {.no_scores = true}));
     const ZSetView set{entry->value()};
+    if (set.is_big() && is_long_scan(cx, *entry, options, set.size())) {
+        const auto show = [no_scores = options.no_values](Reply& reply, const Member& member) {
+            if (no_scores) return reply.bulk(member.text()), 1U;
+            return reply_scanned(reply, member.text(), member.score()), 2U;
+        };
+        return cx.slicer->reply(cx, ReplyKind::whole, entry, [&](SlicedOutput& out) {
+            return scan_in_steps(set.big().table, cursor, options, out, show);
+        });
+    }
     if (set.is_big())
         scan_big(cx, set, cursor, options);
     else

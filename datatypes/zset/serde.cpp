@@ -14,8 +14,10 @@
 #include <vector>
 
 #include "conf/settings/encodings.h"
+#include "datatypes/core/loading_in_steps.h"
 #include "datatypes/core/packed_serde.h"
 #include "datatypes/core/rdb_tags.h"
+#include "datatypes/core/sort_in_steps.h"
 #include "datatypes/zset/zset.h"
 #include "protocol/base/number.h"
 
@@ -61,16 +63,20 @@ class BigLoader {
         return members_.size() - settled_ == hashes_.size() ? settle() : Status{};
     }
     [[nodiscard]] bool rising() const { return rising_; }
-    Result<ValueRef> finish() {
-        KEEL_TRY(settle());
-        if (falling_)
-            std::reverse(members_.begin(), members_.end());
-        else if (!rising_)
-            std::sort(members_.begin(), members_.end(), lies_before);
-        if (members_.size() <= limits_.members && longest_ <= limits_.member_bytes) return packed_value();
-        big_->order.build(members_);
-        return ValueRef{
-            .type = Type::zset, .form = static_cast<std::uint8_t>(Form::skiplist), .payload = big_.release()};
+    Steps finish(LoadOutcome& out) {
+        constexpr std::size_t kSwapsPerStep = 4096;
+        out.status = settle();
+        if (!out.status) co_return;
+        const auto swap_ends = [this](std::size_t from, std::size_t to) {
+            for (std::size_t i = from; i < to; ++i) std::swap(members_[i], members_[members_.size() - 1 - i]);
+        };
+        if (falling_) KEEL_AWAIT(for_parts(members_.size() / 2, kSwapsPerStep, swap_ends));
+        if (!falling_ && !rising_) KEEL_AWAIT(sort_in_steps(std::span{members_}, 0, members_.size(), &lies_before));
+        if (members_.size() <= limits_.members && longest_ <= limits_.member_bytes) co_return out.set(packed_value());
+        SkipList order;
+        KEEL_AWAIT(SkipList::Loader::build(order, members_));
+        big_->order = std::move(order);
+        out.value.adopt({.type = Type::zset, .form = static_cast<std::uint8_t>(Form::skiplist), .payload = big_.release()});
     }
 
   private:
@@ -112,20 +118,23 @@ Result<double> load_text_score(Loader& in) {
     return *score;
 }
 
-Result<ValueRef> load_members(RdbTag tag, Loader& in, Limits limits) {
-    KEEL_TRY(const std::uint64_t count, in.count(2));
-    if (count == 0) return kEmptyValue;
+Steps load_members(RdbTag tag, Loader& in, Limits limits, LoadOutcome& out) {
+    const Result<std::uint64_t> count = in.count(2);
+    if (!count || *count == 0) co_return out.set(count ? Error{kEmptyValue} : count.error());
     BigLoader members{limits};
-    members.expect(count);
+    members.expect(*count);
     std::string name;
-    for (std::uint64_t i = 0; i < count; ++i) {
+    const auto load_member = [&]() -> Status {
         KEEL_TRY(const Bytes text, in.string());
         name.assign(text);
         KEEL_TRY(const double score, tag == RdbTag::zset ? in.binary_double() : load_text_score(in));
-        KEEL_TRY(members.add(name, score));
-    }
-    return members.finish();
+        return members.add(name, score);
+    };
+    KEEL_AWAIT(load_each(in, *count, out.status, load_member));
+    if (out.status) KEEL_AWAIT(members.finish(out));
 }
+
+bool has_single_members(RdbTag tag) { return tag == RdbTag::zset || tag == RdbTag::zset_text; }
 
 std::optional<double> score_of(const ListpackItem& item) {
     if (item.is_integer) return static_cast<double>(item.integer);
@@ -142,7 +151,9 @@ Result<ValueRef> load_packed(Listpack list, Limits limits) {
             if (!score) return kNotScore;
             KEEL_TRY(members.add(list.get(at).as_text(scratch), *score));
         }
-        return members.finish();
+        LoadOutcome out;
+        members.finish(out).finish();
+        return out.take();
     }
     std::optional<double> before;
     packed::Place before_at = nullptr;
@@ -182,9 +193,19 @@ Steps save(const ValueRef& value, RdbTag, Saver& out) {
 
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings) {
     const Limits limits = limits_of(settings);
-    if (tag == RdbTag::zset || tag == RdbTag::zset_text) return load_members(tag, in, limits);
+    if (has_single_members(tag)) {
+        LoadOutcome out;
+        load_members(tag, in, limits, out).finish();
+        return out.take();
+    }
     KEEL_TRY(Listpack list, tag == RdbTag::zset_listpack ? load_listpack(in, 2) : load_ziplist(in, 2));
     return load_packed(std::move(list), limits);
+}
+
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out) {
+    if (has_single_members(tag)) return load_members(tag, in, limits_of(settings), out);
+    out.set(load(tag, in, settings));
+    return {};
 }
 
 }  // namespace keel::zset

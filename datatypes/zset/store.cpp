@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/zset/store.h"
 
+#include <array>
 #include <utility>
 
+#include "datatypes/zset/collector.h"
 #include "protocol/base/number.h"
 
 namespace keel::zset {
@@ -49,6 +51,19 @@ void replicate_result(Context& cx, Bytes key, const Entry* entry) {
         return true;
     });
     send();
+}
+
+Steps PropagatedResult::write(Collector& result) {
+    const std::array<Bytes, 2> deletion{"DEL", key_};
+    commands_.add(deletion);
+    CommandSeries additions{commands_, "ZADD", key_};
+    StepMeter meter;
+    for (const Member* const member : result.members()) {
+        if (!result.meter().add(member->text().size())) co_return;
+        additions.add({double_text(member->score()), member->text()});
+        if (meter.add(member->text().size())) co_await kEndOfStep;
+    }
+    additions.flush();
 }
 
 void show_header(Reply& reply, std::size_t members, bool with_scores) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "datatypes/command/context.h"
+#include "datatypes/command/precomputed_commands.h"
 #include "datatypes/zset/zset.h"
 
 namespace keel::zset {
@@ -38,6 +39,22 @@ void store_result(Context& cx, const Key& key, ZSet&& set, Event event);
 
 // Propagates a stored result as DEL and ZADD instead of the command. `entry` is null for an empty result.
 void replicate_result(Context& cx, Bytes key, const Entry* entry);
+
+class Collector;
+
+// The same commands, encoded in the steps of a Precomputation.
+class PropagatedResult {
+  public:
+    PropagatedResult(const Context& cx, Bytes key) : key_(key), commands_(cx, PrecomputedCommands::Unit::transaction) {}
+
+    // The collector's meter may refuse them.
+    Steps write(Collector& result);
+    void send(Context& cx) { commands_.send(cx); }
+
+  private:
+    const std::string key_;
+    PrecomputedCommands commands_;
+};
 
 // Replies with members, or with members and scores: flat in RESP2, in pairs in RESP3.
 void show_header(Reply& reply, std::size_t members, bool with_scores);

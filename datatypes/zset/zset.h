@@ -76,6 +76,7 @@ struct Limits {
 Result<RdbTag> tag_of(const ValueRef& value, const RdbDialect& dialect);
 Steps save(const ValueRef& value, RdbTag tag, Saver& out);
 Result<ValueRef> load(RdbTag tag, Loader& in, const Encodings& settings);
+Steps load_in_steps(RdbTag tag, Loader& in, const Encodings& settings, LoadOutcome& out);
 
 // Members side by side, to be shown in one direction.
 struct Run {

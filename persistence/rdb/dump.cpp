@@ -19,8 +19,6 @@ namespace keel::rdb {
 namespace {
 
 constexpr std::size_t kFooterBytes = 10;
-constexpr ErrorText kBehindValue{"bytes follow behind the value"};
-constexpr ErrorText kNoMemoryForPayload{"OOM the serialized value needs more memory than is free within 'memory-limit'"};
 
 // Appends to `out`, or discards the bytes if that is null.
 class PayloadSink final : public ByteSink {
@@ -94,13 +92,18 @@ Status check_footer(Bytes payload, const SettingsView& settings, bool check_sum)
     return told == crc64(payload.substr(0, payload.size() - 8)) ? Status{} : Status{errors::kDumpPayload};
 }
 
-Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std::string& scratch) {
+Reader reader_of(Bytes payload, LoadRoom& room) {
     const unsigned version = load_le<std::uint16_t>(payload.data() + payload.size() - kFooterBytes);
     Reader in{payload.substr(0, payload.size() - kFooterBytes)};
     in.set_from_valkey(version >= kFirstValkey);
-    KEEL_TRY(const std::uint8_t tag, in.byte());
-    LoadRoom room{settings.memory};
     in.set_load_room(room);
+    return in;
+}
+
+Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std::string& scratch) {
+    LoadRoom room{settings.memory};
+    Reader in = reader_of(payload, room);
+    KEEL_TRY(const std::uint8_t tag, in.byte());
     Result<ValueRef> loaded = load_value(static_cast<RdbTag>(tag), in, settings.encodings);
     if (!loaded && room.has_refused()) return room.reply();
     KEEL_TRY(ValueRef value, std::move(loaded));

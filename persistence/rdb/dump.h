@@ -10,6 +10,10 @@
 #include "conf/settings_view.h"
 #include "datatypes/core/type.h"
 
+namespace keel {
+class LoadRoom;
+}
+
 namespace keel::rdb {
 
 // The payload, in the dialect that the settings ask for. An error if that cannot hold the value. O(value).
@@ -25,6 +29,13 @@ namespace keel::rdb {
 // The value in a payload whose footer was checked; the payload of the value is the caller's, text views are good
 // as long as `scratch` (which may be anything before). The error is the reason, for the log, or LoadRoom::reply().
 [[nodiscard]] Result<ValueRef> restore_value(Bytes payload, const SettingsView& settings, std::string& scratch);
+
+// The parts of restore_value(): a reader for the tag and the value, and the error if it has bytes left.
+class Reader;
+[[nodiscard]] Reader reader_of(Bytes payload, LoadRoom& room);
+inline constexpr ErrorText kBehindValue{"bytes follow behind the value"};
+
+inline constexpr ErrorText kNoMemoryForPayload{"OOM the serialized value needs more memory than is free within 'memory-limit'"};
 
 // A whole payload. `out` must be empty, and compute a checksum.
 class Writer;

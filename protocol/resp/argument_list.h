@@ -40,10 +40,16 @@ class LargeBlock {
         length_ = length;
     }
 
+    // An argument that returns to its parser after it was shared.
+    explicit LargeBlock(BlockPtr shared) : bytes_(shared->data()), length_(shared->size), shared_(std::move(shared)) {}
+    [[nodiscard]] BlockPtr take_shared() noexcept { return std::move(shared_); }
+
     [[nodiscard]] char* bytes() const noexcept { return bytes_; }
     [[nodiscard]] std::size_t length() const noexcept { return length_; }
     // With the allocator's rounding, as it counts for maxmemory.
-    [[nodiscard]] std::size_t allocated_bytes() const noexcept { return malloc_usable_size(memory_.get()); }
+    [[nodiscard]] std::size_t allocated_bytes() const noexcept {
+        return malloc_usable_size(shared_ ? shared_.get() : memory_.get());
+    }
 
     // The allocation, from now on the caller's to free().
     [[nodiscard]] void* release() noexcept { return memory_.release(); }
@@ -55,6 +61,7 @@ class LargeBlock {
     std::unique_ptr<void, Free> memory_;
     char* bytes_ = nullptr;
     std::size_t length_ = 0;
+    BlockPtr shared_;  // instead of memory_
 };
 
 class ArgumentList {
@@ -85,20 +92,24 @@ class ArgumentList {
 
     // The argument at `index` lies in `block`.
     void adopted(std::size_t index, LargeBlock block) {
-        adopted_.push_back({index, block.bytes(), std::move(block), nullptr});
+        if (BlockPtr shared = block.take_shared())
+            adopted_.push_back({index, block.bytes(), std::nullopt, std::move(shared)});
+        else
+            adopted_.push_back({index, block.bytes(), std::move(block), nullptr});
     }
 
     // The block of the argument at `index`, for good; nothing if it has none. The argument's view stays valid as long
     // as the taker keeps the bytes.
     [[nodiscard]] std::optional<LargeBlock> take(std::size_t index) {
         for (Large& large : adopted_) {  // linear: most batches have none
-            if (large.index == index) return std::exchange(large.unshared, std::nullopt);
+            if (large.index != index) continue;
+            return large.shared ? LargeBlock{std::move(large.shared)} : std::exchange(large.unshared, std::nullopt);
         }
         return std::nullopt;
     }
 
     // The Block that consists of this argument, for sharing; null if there is none. A LargeBlock must have its header as
-    // headroom, and cannot be taken afterwards.
+    // headroom.
     [[nodiscard]] Block* block_of(Bytes word) {
         for (std::size_t tried = 0; tried < adopted_.size(); ++tried, ++cursor_) {
             if (cursor_ >= adopted_.size()) cursor_ = 0;

@@ -315,7 +315,7 @@ void OutputBuffer::consume(std::size_t n) noexcept {
 }
 
 void OutputBuffer::clear() noexcept {
-    KEEL_DCHECK(open_marks_ == 0);
+    open_marks_ = 0;  // A cancelled command leaves them open. Ending one after this fails a check.
     while (head_) pop_head();
     closed_ = 0;
 }

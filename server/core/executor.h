@@ -45,7 +45,8 @@ class Executor {
     // For such a call of a command that has CommandSpec::precompute: whether its values are large, and whether the stream
     // must wait (StreamWait::read_view) while its result is computed. It must be the stream's next command.
     [[nodiscard]] virtual bool may_precompute(const Call& call, int db) = 0;
-    [[nodiscard]] virtual bool precompute_from_stream(Session& primary, const Call& call, int db) = 0;
+    [[nodiscard]] virtual bool precompute_from_stream(Session& primary, const Call& call, int db,
+                                                      bool is_in_transaction) = 0;
 
     // Runs a command of a script, without admission checks. The script's own context is preserved.
     virtual void run_from_script(Session& session, Call& call) = 0;

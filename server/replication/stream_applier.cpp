@@ -89,7 +89,7 @@ bool StreamApplier::may_wait() const {
 bool StreamApplier::may_take_long(std::span<const Bytes> words, int db) {
     if (mode_ != Mode::direct || words.empty()) return false;
     const Command* const command = replay_.registry.find(words[0]);
-    if (command == nullptr || command->spec().precompute == nullptr) [[likely]]
+    if (command == nullptr || (command->spec().precompute == nullptr && command->subcommands().empty())) [[likely]]
         return false;
     Call call{.words = words};
     resolve(call);
@@ -116,7 +116,8 @@ bool StreamApplier::must_delay(const Call& call, int db, bool is_long) {
     // An invalid command fails when it is applied.
     if (call.command == nullptr || !call.command->spec().arity.accepts(call.words.size())) return false;
     if (db >= 0 && db < deps_.keyspace.count()) wait_ = deps_.executor.admit_from_stream(session_, call, db);
-    if (wait_ == StreamWait::none && is_long && deps_.executor.precompute_from_stream(session_, call, db))
+    if (wait_ == StreamWait::none && is_long &&
+        deps_.executor.precompute_from_stream(session_, call, db, is_in_transaction()))
         wait_ = StreamWait::read_view;
     if (wait_ == StreamWait::none && call.command->is(Flag::unqueued))
         deps_.key_gate.set_stream_in_transaction(call.command->name() == "multi");
@@ -223,7 +224,7 @@ bool StreamApplier::must_first_wait() {
     const ApplyQueue::Parsed first = queue_.parse(0);
     Call call{.words = first.words};
     resolve(call);
-    if (!must_delay(call, first.db, !is_in_transaction() && is_long(call, first.db))) return false;
+    if (!must_delay(call, first.db, is_long(call, first.db))) return false;
     for (std::size_t i = 1; i < std::min(queue_.size(), kLookAheadCommands); ++i) {
         const ApplyQueue::Parsed next = queue_.parse(i);
         if (!look_ahead(next.words, next.db)) break;

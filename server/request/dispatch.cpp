@@ -109,8 +109,8 @@ Status Dispatcher::admit_from_script(Session& client, const Call& call, int db, 
 
 bool Dispatcher::may_precompute(const Call& call, int db) { return server_.precomputations.may_be_long(call, db); }
 
-bool Dispatcher::precompute_from_stream(Session& primary, const Call& call, int db) {
-    return server_.precomputations.must_stream_wait(primary, call, db);
+bool Dispatcher::precompute_from_stream(Session& primary, const Call& call, int db, bool is_in_transaction) {
+    return server_.precomputations.must_stream_wait(primary, call, db, is_in_transaction);
 }
 
 // A read that would have to wait is answered all the same, as its time is over.

@@ -60,7 +60,8 @@ class Dispatcher final : public Executor {
         return admission_.may_delay_stream(primary);
     }
     [[nodiscard]] bool may_precompute(const Call& call, int db) override;
-    [[nodiscard]] bool precompute_from_stream(Session& primary, const Call& call, int db) override;
+    [[nodiscard]] bool precompute_from_stream(Session& primary, const Call& call, int db,
+                                              bool is_in_transaction) override;
     void run_from_script(Session& session, Call& call) override;
     void execute_again(Session& session, Call& call) override;
     void answer_late(Session& session, absl::FunctionRef<void(Reply&)> write) override;

@@ -25,9 +25,13 @@ PrecomputationJob::PrecomputationJob(Context& cx, const PrecomputationInputs& in
                                      std::unique_ptr<Precomputation> computation, LazyFree& lazy_free)
     : views_(cx.keyspace.views),
       lazy_free_(lazy_free),
-      words_(cx.args.words().begin(), cx.args.words().end()),
       protocol_(cx.reply().protocol()),
       computation_(std::move(computation)) {
+    words_.reserve(cx.args.words().size());
+    for (const Bytes word : cx.args.words()) {
+        Block* const block = inputs.block_of(word);
+        words_.push_back(block != nullptr ? Word{{}, BlockPtr{block->share()}} : Word{std::string{word}, nullptr});
+    }
     std::unordered_set<Bytes> keys;  // unpinning takes time for each other pin on the value
     for (const PrecomputationInputs::Input& input : inputs.all()) {
         if (keys.insert(input.key).second) inputs_.emplace_back(*this, cx.db(), input);
@@ -54,10 +58,16 @@ void PrecomputationJob::run_slice(SlicePacer& pacer, std::int64_t wanted_us, std
     views_.retained_bytes += held_bytes_;
 }
 
+bool PrecomputationJob::has_words(const Context& cx) const {
+    return std::ranges::equal(words_, cx.args.words(), [](const Word& own, Bytes word) {
+        const Bytes text = own.block ? own.block->bytes() : Bytes{own.copy};
+        return text.size() == word.size() && (text.data() == word.data() || text == word);
+    });
+}
+
 bool PrecomputationJob::is_for(const Context& cx, KeyReader find) const {
     return state_ != State::spoiled && state_ != State::too_large && protocol_ == cx.reply().protocol() &&
-           std::ranges::equal(words_, cx.args.words()) &&
-           std::ranges::all_of(inputs_, [find](const Input& input) { return input.is_current(find); });
+           has_words(cx) && std::ranges::all_of(inputs_, [find](const Input& input) { return input.is_current(find); });
 }
 
 bool PrecomputationJob::admit_slice(ReadBudget& budget, std::uint64_t session_id) {
@@ -70,9 +80,7 @@ bool PrecomputationJob::admit_slice(ReadBudget& budget, std::uint64_t session_id
     return verdict == ReadBudget::Verdict::run;
 }
 
-bool PrecomputationJob::has_given_up(const Context& cx) const {
-    return state_ == State::too_large && std::ranges::equal(words_, cx.args.words());
-}
+bool PrecomputationJob::has_given_up(const Context& cx) const { return state_ == State::too_large && has_words(cx); }
 
 std::shared_ptr<Precomputation> PrecomputationJob::release() {
     spoil();

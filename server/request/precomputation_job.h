@@ -36,6 +36,7 @@ class PrecomputationJob {
 
     [[nodiscard]] State state() const { return state_; }
     void run_slice(SlicePacer& pacer, std::int64_t wanted_us, std::int64_t guaranteed_us);
+    [[nodiscard]] bool has_words(const Context& cx) const;
     // Whether it is for this request, and `find` returns the values that it reads.
     [[nodiscard]] bool is_for(const Context& cx, KeyReader find) const;
     // For a client's job, before each slice. False: it waits for memory, or has given up, and its request must fail.
@@ -64,11 +65,16 @@ class PrecomputationJob {
         const std::string key_;
     };
 
+    struct Word {
+        std::string copy;
+        BlockPtr block;  // instead of the copy
+    };
+
     void spoil();
 
     ReadViewState& views_;
     LazyFree& lazy_free_;
-    const std::vector<std::string> words_;
+    std::vector<Word> words_;
     const int protocol_;
     std::deque<Input> inputs_;
     std::unique_ptr<Precomputation> computation_;

@@ -50,6 +50,7 @@ Precomputations::~Precomputations() = default;
 
 bool Precomputations::may_be_long(const Call& call, int db) {
     constexpr std::size_t kMinBytes = std::size_t{32} * 1024;
+    if (const LongTest test = call.command->spec().may_be_long) return test(call.words);
     const KeyTable& table = server_.keyspace.db(db).table();
     std::size_t bytes = 0;
     const auto add = [&](std::size_t index) {
@@ -74,7 +75,7 @@ Context Precomputations::context_for(Session& session, const Call& call, int db)
     cx.out = &session.reply;
     cx.database = &server_.keyspace.db(db);
     cx.first_key_at = 0;
-    cx.list = nullptr;
+    cx.list = call.list;
     return cx;
 }
 
@@ -150,9 +151,11 @@ void Precomputations::invite(std::uint64_t session_id) {
     server_.waiters.readmit(session_id);
 }
 
-bool Precomputations::must_stream_wait(Session& primary, const Call& call, int db) {
+bool Precomputations::must_stream_wait(Session& primary, const Call& call, int db, bool is_in_transaction) {
     Context cx = context_for(primary, call, db);
     if (has_job_for(stream_, primary, cx)) return stream_.is_running();
+    // There is one result, and it must last until EXEC.
+    if (is_in_transaction && stream_.belongs_to(primary) && stream_.job && !stream_.is_running()) return false;
     clear(stream_);
     PrecomputationInputs inputs{cx};
     auto computation = plan(primary, cx, inputs, 1000 * static_cast<std::uint64_t>(stream_time_left_us()));
@@ -180,6 +183,9 @@ std::shared_ptr<Precomputation> Precomputations::take(Context& cx) {
     Slot& slot = stream_.belongs_to(session) ? stream_ : client_;
     if (!slot.belongs_to(session) || !slot.job) [[likely]]
         return nullptr;
+    const bool is_of_other_command =
+        cx.caller->in_script || (&slot == &client_ ? cx.caller->deny_blocking : !slot.job->has_words(cx));
+    if (is_of_other_command) return nullptr;
     std::shared_ptr<Precomputation> result;
     if (!slot.is_running() && slot.job->is_for(cx, [&cx](const Key& key) { return cx.db().peek(key); })) {
         session.sliced_ns = CycleClock::ns(slot.job->ticks());

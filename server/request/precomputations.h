@@ -5,7 +5,8 @@
 //     request ─> admit() ─> deferred ─> its turn ─> slices ─> readmitted ─> all checks again ─> handler ─> take()
 //
 // A client's job shares a lane with the sliced replies, and writers of its inputs wait. The replication stream has a job of
-// its own, which waits for no lane and delays no writer.
+// its own, which waits for no lane and delays no writer. It also serves the first long command of a transaction, such as
+// a write with its feed entry, unless an earlier command of that transaction changes an input.
 //
 // At once, a command would get all its time in one event-loop iteration, however busy the server is. So under load a slice
 // grows with the time that other work takes in an iteration. Otherwise a replica with many readers would fall behind.
@@ -42,12 +43,12 @@ class Precomputations final : public PrecomputedResults {
 
     // ---- For valid calls of commands that have CommandSpec::precompute
 
-    // False if its values are small. It costs a lookup of each key.
+    // False if its arguments ask for little, or else if its values are small. That costs a lookup of each key.
     [[nodiscard]] bool may_be_long(const Call& call, int db);
     // Ran::parked: the client was deferred.
     Result<Ran> admit(Session& session, const Call& call);
     // For the next command of the replication stream. ReadViewState::releases grows when it should ask again.
-    [[nodiscard]] bool must_stream_wait(Session& primary, const Call& call, int db);
+    [[nodiscard]] bool must_stream_wait(Session& primary, const Call& call, int db, bool is_in_transaction);
 
     // Before the session's request asks for keys, which its own job must not delay.
     void note_request(const Session& session);

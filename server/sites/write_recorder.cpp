@@ -2,6 +2,7 @@
 #include "server/sites/write_recorder.h"
 
 #include "datatypes/cold/store.h"
+#include "datatypes/command/precomputed_commands.h"
 #include "datatypes/command/value_replication.h"
 #include "datatypes/set/set.h"
 #include "datatypes/zset/zset.h"
@@ -225,7 +226,9 @@ void WriteRecorder::record_write(const Write& write) {
             return;
         case Merge::pop_random:
             for (const Rewrite& removal : deps_.effects.rewrites()) {
-                for (const std::string& member : std::span{removal.words}.subspan(2)) record_removal(write, member);
+                each_command(removal, [&](std::span<const Bytes> words) {
+                    for (const Bytes member : words.subspan(2)) record_removal(write, member);
+                });
             }
             return;
         default: return;

@@ -6,6 +6,7 @@
 
 #include "conf/settings/replication.h"
 #include "datatypes/command/effects.h"
+#include "datatypes/command/precomputed_commands.h"
 #include "protocol/resp/request_writer.h"
 #include "replication/time_records.h"
 #include "server/core/role.h"
@@ -29,7 +30,9 @@ std::uint64_t gone(const Effects& effects) {
     return count;
 }
 
-bool changes_search_definitions(const Rewrite& what) { return what.words.front().starts_with("FT."); }
+bool changes_search_definitions(const Rewrite& what) {
+    return !what.is_encoded() && what.words.front().starts_with("FT.");
+}
 
 }  // namespace
 
@@ -125,6 +128,8 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
         return tell_replicas(command);
     }
     const auto tell = [this](const Rewrite& what, Propagation to) {
+        if (what.is_encoded()) [[unlikely]]
+            return write_encoded(what, to);
         words_.assign(what.words.begin(), what.words.end());
         Block* const block = what.block.get();
         if (block != nullptr) words_[what.block_word] = block->bytes();
@@ -153,6 +158,18 @@ void CommandStream::note(const Effects& effects, const Call* call, int db) {
     add(*call, db);
     last_write_position_ = position();
     for (const auto& [owner, tap] : taps_) tap(db, deps_.has_renames ? std::span<const Bytes>{words_} : call->words);
+}
+
+void CommandStream::write_encoded(const Rewrite& commands, Propagation to) {
+    KEEL_CHECK(!commands.is_independent || depth_ <= 1);
+    if (commands.is_independent) stream_.split();
+    write(commands.db, EffectStream::Encoded{*commands.block}, to);
+    if (commands.is_independent) stream_.split();
+    last_write_position_ = position();
+    if (taps_.empty()) return;
+    each_command(commands, [&](std::span<const Bytes> words) {
+        for (const auto& [owner, tap] : taps_) tap(commands.db, words);
+    });
 }
 
 void CommandStream::write_own(int db, std::span<const Bytes> words) {

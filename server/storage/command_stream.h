@@ -10,7 +10,7 @@
 //
 // Invariants:
 //   1. The stream gets a command in the form in which it can be run again: its effects, or the client's own words. What
-//      ran as one (EXEC, a script) is one unit there.
+//      ran as one (EXEC, a script) is one unit there. Rewrite::is_independent is an exception.
 //   2. While nobody reads the stream nothing is written to it: all that is left is one flag.
 //   3. The AOF and the replicas get the same bytes, except for a unit in which redis.set_repl() has chosen one of them.
 #pragma once
@@ -31,6 +31,7 @@ namespace keel {
 
 struct Call;
 class Effects;
+struct Rewrite;
 class Session;
 struct StorageDependencies;
 namespace repl {
@@ -118,6 +119,7 @@ class CommandStream {
     void begin_write();
     void write_time_record();
     void add(const Call& call, int db);
+    void write_encoded(const Rewrite& commands, Propagation to);
     // `command`: RESP, or its arguments.
     template <typename Form>
     void write(int db, const Form& command, Propagation to);

@@ -41,12 +41,32 @@ void Migration::restart() {
 }
 
 void Migration::pump(MigrationSource& source, std::size_t unsent, std::string& out) {
-    const std::size_t count = request_.keys.size();
-    if (!greeted_ || next_key_ == count) return;
-    while (next_key_ < count && unsent + out.size() < kRoomBytes) send_key(source, next_key_++, out);
-    if (next_key_ < count || required_acks_ == 0) return;
-    append_request(out, {"WAIT", integer_text(required_acks_), "0"});  // MIGRATE's own timeout applies
-    expected_.push_back({Expected::Kind::wait});
+    while (has_more(unsent + out.size())) {
+        if (!parts_.empty()) {
+            out += parts_.front();
+            parts_.pop_front();
+            continue;
+        }
+        if (!source.prepare(next_key_)) return;
+        send_key(source, next_key_++, out);
+        if (next_key_ < request_.keys.size() || required_acks_ == 0) continue;
+        // MIGRATE's own timeout applies.
+        append_request(parts_.empty() ? out : parts_.back(), {"WAIT", integer_text(required_acks_), "0"});
+        expected_.push_back({Expected::Kind::wait});
+    }
+}
+
+void Migration::queue_parts(std::span<const Bytes> words, std::size_t payload_at, std::deque<std::string> parts) {
+    const auto bulks = [](std::span<const Bytes> some) {
+        std::string text;
+        for (const Bytes word : some) text += fmt::format("${}\r\n{}\r\n", word.size(), word);
+        return text;
+    };
+    std::size_t bytes = 0;
+    for (const std::string& part : parts) bytes += part.size();
+    parts_ = std::move(parts);
+    parts_.push_front(fmt::format("*{}\r\n{}${}\r\n", words.size(), bulks(words.first(payload_at)), bytes));
+    parts_.push_back("\r\n" + bulks(words.subspan(payload_at + 1)));
 }
 
 void Migration::send_key(MigrationSource& source, std::size_t key, std::string& out) {
@@ -66,7 +86,12 @@ void Migration::send_key(MigrationSource& source, std::size_t key, std::string& 
     std::size_t count = kPrefix + 4;
     if (request_.replace) words[count++] = "REPLACE";
     if ((*dumped)->absolute) words[count++] = "ABSTTL";
-    append_request(out, std::span{words}.first(count).subspan(restores_strongly_ ? 0 : kPrefix));
+    const std::size_t skipped = restores_strongly_ ? 0 : kPrefix;
+    const std::span<const Bytes> request = std::span{words}.first(count).subspan(skipped);
+    if ((*dumped)->parts.empty())
+        append_request(out, request);
+    else
+        queue_parts(request, kPrefix + 3 - skipped, std::move((*dumped)->parts));
     expected_.push_back({Expected::Kind::restore, key});
 }
 

@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -54,8 +55,11 @@ class MigrationSource {
         std::int64_t ttl_ms;  // 0: none
         // ttl_ms is the deadline itself: one so far away that what is left of it might overflow where clocks differ.
         bool absolute = false;
+        std::deque<std::string> parts{};  // of a large payload, instead of it
     };
     virtual ~MigrationSource() = default;
+    // Does a slice of the work of dump(). Returns true once little of it is left.
+    virtual bool prepare(std::size_t /*key*/) { return true; }
     // The value and its remaining TTL; nothing if the key has expired or was evicted.
     virtual Result<std::optional<Dumped>> dump(std::size_t key) = 0;
     // Removes the key if it still exists, with all effects of DEL.
@@ -74,6 +78,10 @@ class Migration {
     void restart();
     // Appends what can be sent now, as long as fewer than kRoomBytes wait to be sent, of which `unsent` are there.
     void pump(MigrationSource& source, std::size_t unsent, std::string& out);
+    // Whether pump() has more to do without a reply.
+    [[nodiscard]] bool has_more(std::size_t unsent) const {
+        return greeted_ && unsent < kRoomBytes && (!parts_.empty() || next_key_ < request_.keys.size());
+    }
     // The target's next reply. An error: it is one that nobody asked for.
     Status on_reply(MigrationSource& source, const ReplyValue& reply);
 
@@ -94,9 +102,11 @@ class Migration {
     void on_info(const ReplyValue& reply);
     void on_wait(MigrationSource& source, const ReplyValue& reply);
     void send_key(MigrationSource& source, std::size_t key, std::string& out);
+    void queue_parts(std::span<const Bytes> words, std::size_t payload_at, std::deque<std::string> parts);
 
     MigrateRequest request_;
     std::size_t next_key_ = 0;         // the first that was not sent
+    std::deque<std::string> parts_;    // of the last requests, which were not passed on yet
     std::deque<Expected> expected_;    // replies, in this order
     bool restores_strongly_ = false;   // the target replies to RESTORE once a majority of its voters has fsynced it
     std::int64_t required_acks_ = 0;   // replicas of the target that form a majority with it

@@ -8,6 +8,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "conf/settings/observation.h"
 #include "datatypes/cold/store.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -27,6 +28,7 @@
 #include "server/storage/command_stream.h"
 #include "server/storage/dependencies.h"
 #include "server/storage/migration_quorum.h"
+#include "server/storage/sliced_dump.h"
 
 namespace keel {
 
@@ -48,7 +50,8 @@ class Migrations::Job final : public MigrationSource {
   public:
     // `inside`: of a command whose effects are its own.
     Job(Migrations& home, MigrateRequest request, std::uint64_t session_id, bool inside = false)
-        : session_id(session_id), inside_(inside), home_(home), deps_(home.deps_), migration_(std::move(request)) {
+        : session_id(session_id), inside_(inside), home_(home), deps_(home.deps_), migration_(std::move(request)),
+          pacer_(deps_.clock, deps_.keyspace.background_time, deps_.settings.debug.slice_delay_us, slices::kPrecomputationUs) {
         locked_.insert(request_().keys.begin(), request_().keys.end());
         link_ = home_.kept_link(target());
         reused_ = link_ != nullptr;
@@ -77,6 +80,7 @@ class Migrations::Job final : public MigrationSource {
     bool is_stalled = false;   // commit() has timed out
 
     // MigrationSource
+    bool prepare(std::size_t key) override;
     Result<std::optional<Dumped>> dump(std::size_t key) override;
     void remove(std::size_t key) override;
 
@@ -98,6 +102,8 @@ class Migrations::Job final : public MigrationSource {
     Migrations& home_;
     const StorageDependencies& deps_;
     Migration migration_;
+    SlicePacer pacer_;
+    std::unique_ptr<SlicedDump> sliced_dump_;      // of the next key
     std::unordered_set<Bytes, BytesHash> locked_;  // views into the request
     std::unique_ptr<OutgoingLink> link_;           // null after the transfer
     ReplyReader reader_{kReplyLimits};
@@ -121,6 +127,7 @@ void Migrations::Job::greet() {
 bool Migrations::Job::transfer() {
     if (!look()) return false;
     link_.reset();
+    sliced_dump_.reset();
     return true;
 }
 
@@ -146,7 +153,7 @@ bool Migrations::Job::look() {
     }
     const std::int64_t now_us = deps_.clock.steady_us();
     const std::uint64_t progress = link_->progress();
-    if (progress != progress_ || sent) deadline_us_ = now_us + request_().timeout_ms * 1000;
+    if (progress != progress_ || sent || sliced_dump_) deadline_us_ = now_us + request_().timeout_ms * 1000;
     progress_ = progress;
     if (now_us < deadline_us_) return false;
     if (link_->state() != OutgoingLink::State::open) return fail(kNotConnected);
@@ -190,18 +197,36 @@ bool Migrations::Job::fail(Bytes why) {
 
 std::int64_t Migrations::Job::next_look_us() const {
     if (!is_transferring()) return is_stalled ? kNeverUs : deadline_us_;
+    if (migration_.has_more(link_->unsent())) return sliced_dump_ ? pacer_.next_us() : 0;
     const bool resolving = link_->state() == OutgoingLink::State::resolving;
     return resolving ? std::min(deadline_us_, deps_.clock.steady_us() + kLookAgainUs) : deadline_us_;
 }
 
 // ---- Keys ----
 
+bool Migrations::Job::prepare(std::size_t key) {
+    if (!sliced_dump_) {
+        const Entry* const found = entry(key);
+        if (inside_ || found == nullptr || !SlicedDump::is_worthwhile(*found)) return true;
+        sliced_dump_ = std::make_unique<SlicedDump>(db(), *found, deps_.settings);
+        pacer_.restart();
+    }
+    return !sliced_dump_->run_slice(pacer_);
+}
+
 Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t key) {
+    const std::unique_ptr<SlicedDump> sliced = std::move(sliced_dump_);
     const Entry* found = entry(key);
     if (found == nullptr) return std::optional<Dumped>{};
-    KEEL_TRY(const cold::LoadedValue value, cold::value_of(deps_.keyspace, *found));
-    constexpr std::size_t kCopies = 2;  // the payload, and the request that contains it
-    KEEL_TRY(std::string payload, rdb::dump_within_memory(value.get(), deps_.settings, kCopies));
+    std::string payload;
+    std::deque<std::string> parts;
+    if (sliced && sliced->is_of(*found)) {
+        KEEL_TRY(parts, sliced->take_parts());
+    } else {
+        KEEL_TRY(const cold::LoadedValue value, cold::value_of(deps_.keyspace, *found));
+        constexpr std::size_t kCopies = 2;  // the payload, and the request that contains it
+        KEEL_TRY(payload, rdb::dump_within_memory(value.get(), deps_.settings, kCopies));
+    }
     const UnixMs deadline = found->deadline();
     // Life is sent as what is left of it, as clocks differ; but not where the target's clock, somewhat ahead, would
     // lead over the largest number (redis-server 7.0 does not see that, and takes the key for one that is due).
@@ -210,7 +235,7 @@ Result<std::optional<MigrationSource::Dumped>> Migrations::Job::dump(std::size_t
     const std::int64_t ttl = deadline == kNoDeadline ? 0
                              : absolute              ? deadline
                                                      : std::max<std::int64_t>(deadline - deps_.keyspace.now(), 1);
-    return std::optional{Dumped{std::move(payload), ttl, absolute}};
+    return std::optional{Dumped{std::move(payload), ttl, absolute, std::move(parts)}};
 }
 
 // A large value is freed in the background whatever the settings say: nobody is to wait for a migration.

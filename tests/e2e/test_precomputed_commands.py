@@ -184,9 +184,9 @@ def test_other_clients_see_nothing_before_the_commit(server, c):
 
 
 def test_a_scan_continues_across_a_range_removal(c):
-    cursor, first = c("ZSCAN", "za", 0, "COUNT", SIZE)
     set_delay(c, 0)
-    assert (c("ZREMRANGEBYSCORE", "za", 0, 100), stat(c, "total_sliced_commands")) == (2 * SIZE + 100, 1)
+    cursor, first = c("ZSCAN", "za", 0, "COUNT", SIZE)
+    assert (c("ZREMRANGEBYSCORE", "za", 0, 100), stat(c, "total_sliced_commands")) == (2 * SIZE + 100, 2)
     assert set(first[::2] + c("ZSCAN", "za", cursor, "COUNT", 10 * SIZE)[1][::2]) >= set(c("ZRANGE", "za", 0, -1))
 
 

@@ -23,8 +23,10 @@ void fill_collections(test::CommandRunner& keel) {
         keel.run({"HSET", "hash", member, "value"});
         keel.run({"RPUSH", "list", score + padding});
         keel.run({"XADD", "stream", "*", "field", padding});
+        keel.run({"XADD", "stream", "*", "field", score});
     }
     keel("SADD few a b");
+    keel("XGROUP CREATE stream g 0");
 }
 
 // Returns false if the computation has ended within so many steps.
@@ -41,9 +43,11 @@ TEST_CASE("precomputation: one that is abandoned after any step frees all its me
     fill_collections(keel);
     const auto heap_bytes = [] { return small_heap().bytes_used() + line_heap().bytes_used(); };
     const auto before = heap_bytes();
-    for (const Bytes command : {"ZUNIONSTORE out 2 zset set", "ZDIFFSTORE out 2 zset set", "SUNIONSTORE out set few",
-                                "ZREMRANGEBYRANK zset 5 9000", "COPY zset out", "COPY set out", "COPY hash out",
-                                "COPY list out", "COPY stream out", "SORT set ALPHA STORE out"}) {
+    for (const Bytes command :
+         {"ZUNIONSTORE out 2 zset set", "ZDIFFSTORE out 2 zset set", "SUNIONSTORE out set few",
+          "ZREMRANGEBYRANK zset 5 9000", "COPY zset out", "COPY set out", "COPY hash out", "COPY list out",
+          "COPY stream out", "SORT set ALPHA STORE out", "SPOP set 4500", "ZPOPMAX zset 9000",
+          "ZRANGESTORE out zset 0 -1", "LPOP list 5000", "XREADGROUP GROUP g c STREAMS stream >"}) {
         INFO(command);
         int steps = 0;
         for (; abandon_after(keel, command, steps); steps += 1 + steps / 24) REQUIRE(heap_bytes() == before);

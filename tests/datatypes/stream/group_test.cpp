@@ -58,7 +58,8 @@ TEST_CASE("stream group: delivering, releasing, claiming and acknowledging match
         model.check(group);
         std::size_t copy_bytes = 0;
         {
-            Group copy{group, MemoryCounter{&copy_bytes}};
+            Group copy{group.last_id, group.read, MemoryCounter{&copy_bytes}};
+            copy.copy_from(group, /*omitted=*/nullptr).finish();
             model.check(copy);
         }
         REQUIRE(copy_bytes == 0);
