@@ -179,8 +179,8 @@ void set_up_fanout(Server& server) {
 
 Status configure_tier(Server& server) {
     if (!server.tier && server.settings.tier.mode != TierMode::off && !server.sentinel) {
-        server.tier = std::make_unique<Tier>(
-            Tier::Dependencies{server.core, server.key_gate, server.reclaimer, server.memory_limit});
+        server.tier = std::make_unique<Tier>(Tier::Dependencies{server.core, server.key_gate, server.reclaimer,
+                                                                server.memory_limit, server.memory.holes});
         update_loads_keys(server);
     }
     return server.tier ? server.tier->configure() : Status{};

@@ -29,7 +29,12 @@ std::uint64_t excess_over(std::uint64_t bytes, std::uint64_t others) { return by
 
 }  // namespace
 
-MemoryAccounts::MemoryAccounts(Server& server) : guard(*this, server.settings.memory, server.clock), server_(server) {}
+// On a replica, a completion can start to load the primary's snapshot. That must not happen within a client's script.
+MemoryAccounts::MemoryAccounts(Server& server)
+    : guard(*this, server.settings.memory, server.clock),
+      holes(server.keyspace, server.settings.memory, server.clock, guard, server.background,
+            [&server] { return !server.role.is_replica || server.role.is_applying || server.loading.active(); }),
+      server_(server) {}
 
 // ---- Data
 
@@ -207,12 +212,12 @@ void MemoryAccounts::cron() {
 
 MemoryGuard::Holders MemoryAccounts::holders() const {
     const PoolUse use = named_pool_use();
-    const std::uint64_t holes = excess_over(sample_.anonymous_bytes, used_memory());
+    const std::uint64_t hole_bytes = excess_over(sample_.anonymous_bytes, used_memory());
     return {.client_bytes = use.client_buffers + socket_bytes_,
             .replica_bytes = server_.replicator.node().replicas().held_bytes(),
             .draining_bytes = std::min(use.aof, server_.append_log.memory_bytes(/*only_draining=*/true)) +
                               use.long_reads + child_.own_bytes + (server_.tier ? server_.tier->awaited_bytes() : 0),
-            .hole_bytes = server_.compaction.running() ? holes : 0,
+            .hole_bytes = server_.compaction.running() ? hole_bytes : 0,
             .freeing_bytes = server_.keyspace.bytes_being_freed()};
 }
 

@@ -12,6 +12,7 @@
 #include <cstdint>
 
 #include "protocol/base/footprint.h"
+#include "server/memory/hole_closer.h"
 #include "server/memory/memory_guard.h"
 #include "server/memory/pool_use.h"
 
@@ -38,6 +39,7 @@ class MemoryAccounts final : public MemoryGuard::Host {
     void cron();
 
     MemoryGuard guard;
+    HoleCloser holes;
 
   private:
     [[nodiscard]] std::uint64_t measure_footprint() override;

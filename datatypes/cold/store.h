@@ -102,8 +102,8 @@ class Store {
     // The same, and memory is above maxmemory now.
     [[nodiscard]] virtual bool must_writers_wait() const = 0;
     [[nodiscard]] virtual DiskEviction disk_eviction() const = 0;
-    // Blocks until memory is within maxmemory, or cooling cannot help. For loading. Invalidates all Entry pointers.
-    virtual void make_room_now() = 0;
+    // Blocks until memory is so far below maxmemory, or cooling cannot help. For loading. Invalidates all Entry pointers.
+    virtual void make_room_now(std::uint64_t free_bytes) = 0;
     // About how much memory cooling can still free.
     [[nodiscard]] virtual std::uint64_t coolable_bytes() const = 0;
     // About how much more data fits without eviction, beyond the free memory.

@@ -5,6 +5,9 @@
 #include "datatypes/keyspace/database_namespaces.h"
 #include "datatypes/keyspace/key_deadlines.h"
 #include "datatypes/keyspace/key_index.h"
+#include "datatypes/keyspace/namespaces.h"
+#include "protocol/base/background.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/sparse_memory.h"
 
 namespace keel {
@@ -68,6 +71,21 @@ Steps Compactor::compact_indexes() {
         while (space() != nullptr && space()->compact_order(from)) co_await kEndOfStep;
         co_await kEndOfStep;
     }
+}
+
+bool compact_at_once(Keyspace& keyspace, const Clock& clock, Background& background) {
+    constexpr std::int64_t kStepUs = 5000;
+    constexpr std::uint64_t kUsefulBytes = std::uint64_t{1} << 20;
+    if (small_heap().shared()) background.drain();
+    static_cast<void>(purge_allocator());
+    const std::uint64_t before = resident_bytes();
+    // Near the limit, the server starts to count its keys. No key can move until that has ended.
+    Namespaces* const accounts = keyspace.accounts();
+    while (accounts != nullptr && accounts->is_scanning()) accounts->scan(clock, kStepUs);
+    Compactor compactor{keyspace, clock};
+    for (compactor.start(); compactor.step(kStepUs);) purge_allocator_above(kUsefulBytes);
+    static_cast<void>(purge_allocator());
+    return resident_bytes() + kUsefulBytes < before;
 }
 
 }  // namespace keel

@@ -56,4 +56,10 @@ class Compactor {
     std::uint64_t passes_ = 0;
 };
 
+class Background;
+
+// A whole pass, between two commands of a load or a transaction, where the alternative is to exceed `memory-limit`.
+// `background` frees values. Returns true if the process has shrunk noticeably.
+bool compact_at_once(Keyspace& keyspace, const Clock& clock, Background& background);
+
 }  // namespace keel

@@ -37,6 +37,7 @@ std::uint64_t LoadRoom::line_bytes() const {
 void LoadRoom::grant(std::uint64_t bytes) { granted_line_bytes_ = measure_load_footprint() + bytes; }
 
 bool LoadRoom::fits(std::uint64_t bytes) {
+    constexpr std::uint64_t kLargeBytes = std::uint64_t{256} * 1024;
     // The C library computes malloced_bytes() by walking its heap.
     static const std::uint32_t kCallsPerCount = allocator_name().starts_with("jemalloc") ? 1 : 16;
     has_refused_ = false;
@@ -47,10 +48,12 @@ bool LoadRoom::fits(std::uint64_t bytes) {
         const std::uint64_t now = malloced_bytes();
         const std::uint64_t grown = now - std::min(now, std::exchange(malloced_bytes_, now));
         credit_bytes_ -= std::min(credit_bytes_, grown);
+        // What was freed meanwhile hides the growth, but may still be resident.
+        credit_bytes_ -= std::min(credit_bytes_, bytes >= kLargeBytes ? bytes : 0);
         if (bytes < credit_bytes_) return true;
     }
     if (measure(bytes)) return true;
-    if (finish_freeing_) finish_freeing_();
+    if (finish_freeing_) finish_freeing_(bytes);
     static_cast<void>(purge_allocator());
     wanted_bytes_ = bytes;
     has_refused_ = !measure(bytes);

@@ -25,8 +25,9 @@ inline constexpr ErrorText kNoRoomToLoad{"OOM the data does not fit in memory-li
 
 class LoadRoom {
   public:
-    // `finish_freeing` runs before a refusal. It waits for memory that another thread is freeing.
-    explicit LoadRoom(const Memory& settings, std::function<void()> finish_freeing = {})
+    // `finish_freeing` runs before a refusal. It waits for memory that another thread is freeing, and may make
+    // room for the bytes that are wanted.
+    explicit LoadRoom(const Memory& settings, std::function<void(std::uint64_t)> finish_freeing = {})
         : settings_(settings), finish_freeing_(std::move(finish_freeing)) {}
 
     // Whether the process is below the line, and would stay there with `bytes` more. Most calls need no measurement.
@@ -55,7 +56,7 @@ class LoadRoom {
     [[nodiscard]] Error refusal(Bytes need) const;
 
     const Memory& settings_;
-    std::function<void()> finish_freeing_;
+    std::function<void(std::uint64_t)> finish_freeing_;
     std::uint64_t granted_line_bytes_ = 0;
     std::uint64_t limit_bytes_ = 0;      // at the last measurement
     std::uint64_t footprint_bytes_ = 0;  // likewise

@@ -291,18 +291,22 @@ Status SnapshotLoader::read_key(RdbTag tag) {
         return {};
     }
     const bool is_due = deadline_ != kNoDeadline && deadline_ <= keyspace_.now();
+    constexpr std::size_t kMaxWaitingBytes = std::size_t{64} * 1024;
+    bool is_large = false;
     // A feed needs the `expired` event.
     if (options_.drop_due && !has_place_ && is_due && namespace_with_feed(*db_, key_) == nullptr &&
         !keyspace_.shared.contains(db_index_, key_)) {
         drop(*value);
         ++figures_.expired;
     } else {
+        // The tier cannot cool the values that wait.
+        is_large = keyspace_.cold_store != nullptr && value->payload != nullptr && estimated_bytes(*value) > kMaxWaitingBytes;
         take(key_, *value);
         ++figures_.loaded;
     }
     forget_prefixes();
     if (options_.key_delay_us > 0) std::this_thread::sleep_for(std::chrono::microseconds{options_.key_delay_us});
-    return waiting_count_ == waiting_.size() ? settle() : Status{};
+    return is_large || waiting_count_ == waiting_.size() ? settle() : Status{};
 }
 
 Status SnapshotLoader::show(RdbTag tag, std::uint8_t first, const ValueRef* value, std::uint64_t offset) {
@@ -366,7 +370,7 @@ Status SnapshotLoader::settle() {
         --waiting_count_;
     }
     if (keyspace_.changes.has_records()) keyspace_.changes.report(ChangeCause::load);
-    if (keyspace_.cold_store != nullptr) keyspace_.cold_store->make_room_now();
+    if (keyspace_.cold_store != nullptr) keyspace_.cold_store->make_room_now(0);
     return {};
 }
 

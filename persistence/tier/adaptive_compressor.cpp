@@ -57,7 +57,7 @@ void AdaptiveCompressor::advance_training(InUse* used, Bytes image) {
     constexpr std::uint64_t kMaxSampleGapBytes = std::uint64_t{1} << 20;
     if (!trainer_) {
         if (used == nullptr || used->is_trained) return;
-        trainer_.emplace();
+        trainer_.emplace(memory_limit_bytes_);
         training_codec_ = used->codec.id;
     }
     if (trainer_->has_started()) {

@@ -28,6 +28,7 @@ class AdaptiveCompressor {
 
     // The more memory there is, the more values may be stored with a poor dictionary, and the less time learning takes.
     void set_max_memory(std::uint64_t bytes) { max_memory_bytes_ = bytes; }
+    void set_memory_limit(std::uint64_t bytes) { memory_limit_bytes_ = bytes; }
     // Each new dictionary takes a result of Dictionaries::reserve().
     void add_spare_codec(Codec codec) { spare_.push_back(std::move(codec)); }
     // As Compressor::compress().
@@ -59,6 +60,7 @@ class AdaptiveCompressor {
     Dictionaries& dictionaries_;
     Compressor compressor_;
     std::uint64_t max_memory_bytes_ = 0;
+    std::uint64_t memory_limit_bytes_ = 0;
     std::uint64_t seen_bytes_ = 0;
     std::vector<std::uint32_t> grams_;  // of the current value
     std::vector<InUse> in_use_;

@@ -21,7 +21,8 @@ inline constexpr std::size_t kMaxSampleBytes = 4096;
 
 class DictionaryTrainer {
   public:
-    DictionaryTrainer();
+    // 0: there is no `memory-limit`.
+    explicit DictionaryTrainer(std::uint64_t memory_limit_bytes);
 
     // Requires !has_started().
     void add_sample(Bytes image);
@@ -35,6 +36,7 @@ class DictionaryTrainer {
   private:
     void start();
 
+    const std::uint64_t memory_limit_bytes_;
     UncountedBytes memory_;
     std::vector<char> samples_;
     std::vector<std::size_t> sample_sizes_;

@@ -9,14 +9,27 @@
 
 namespace keel {
 
+#if defined(KEEL_JEMALLOC)
+namespace {
+std::uint64_t* find_counter(const char* name) {
+    std::uint64_t* counter = nullptr;
+    std::size_t size = sizeof(counter);
+    mallctl(name, &counter, &size, nullptr, 0);
+    return counter;
+}
+}  // namespace
+#endif
+
+std::uint64_t thread_allocated_bytes() {
+#if defined(KEEL_JEMALLOC)
+    thread_local const volatile std::uint64_t* const allocated = find_counter("thread.allocatedp");
+    if (allocated != nullptr) return *allocated;
+#endif
+    return 0;
+}
+
 std::int64_t MemoryMeter::thread_balance() {
 #if defined(KEEL_JEMALLOC)
-    const auto find_counter = [](const char* name) {
-        std::uint64_t* counter = nullptr;
-        std::size_t size = sizeof(counter);
-        mallctl(name, &counter, &size, nullptr, 0);
-        return counter;
-    };
     // Volatile, because the compiler assumes that malloc changes no visible memory.
     thread_local const volatile std::uint64_t* const allocated = find_counter("thread.allocatedp");
     thread_local const volatile std::uint64_t* const freed = find_counter("thread.deallocatedp");

@@ -12,6 +12,9 @@
 
 namespace keel {
 
+// All that the calling thread has ever allocated. Only jemalloc counts that: it is 0 with other allocators.
+[[nodiscard]] std::uint64_t thread_allocated_bytes();
+
 class MemoryMeter {
   public:
     // Calls `part`, and returns its result.

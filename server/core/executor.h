@@ -48,6 +48,9 @@ class Executor {
     [[nodiscard]] virtual bool precompute_from_stream(Session& primary, const Call& call, int db,
                                                       bool is_in_transaction) = 0;
 
+    // Before a write of a transaction or script: see server/memory/hole_closer.h.
+    virtual void close_holes() = 0;
+
     // Runs a command of a script, without admission checks. The script's own context is preserved.
     virtual void run_from_script(Session& session, Call& call) = 0;
     // Runs the command of a suspended client again, if the admission checks allow it.

@@ -48,15 +48,16 @@ bool MemoryGuard::look_if_due() {
     return gave_back || restrictions_.gives_back;
 }
 
-std::int64_t MemoryGuard::measure_room() {
+std::int64_t MemoryGuard::measure_room(bool renews_reserve) {
     footprint_bytes_ = host_.measure_footprint();
     const auto room = static_cast<std::int64_t>(line_bytes()) - static_cast<std::int64_t>(footprint_bytes_);
     const auto malloced = static_cast<std::int64_t>(malloced_bytes());
     // A short transaction must not fail halfway because others have filled the memory.
-    const auto margin = static_cast<std::int64_t>(margin_bytes());
+    if (renews_reserve) least_reserve_end_bytes_ = footprint_bytes_ + kMinMarginBytes;
+    const std::uint64_t reserve_end = std::max(line_bytes() + margin_bytes(), least_reserve_end_bytes_);
     set_max_malloced_bytes(
         static_cast<std::uint64_t>(std::max<std::int64_t>(malloced + room, 0)),
-        static_cast<std::uint64_t>(malloced + std::max(room + margin, std::int64_t{kMinMarginBytes})));
+        static_cast<std::uint64_t>(malloced) + reserve_end - std::min(reserve_end, footprint_bytes_));
     // Far from the limit, an iteration costs no reading of the clock.
     const bool is_far = footprint_bytes_ < line_bytes() / 4;
     watch_from_bytes_ = is_far ? static_cast<std::uint64_t>(malloced) + line_bytes() / 8 : 0;
@@ -68,6 +69,12 @@ void MemoryGuard::measure() {
         set_max_malloced_bytes(UINT64_MAX);
     else
         measure_room();
+    next_look_us_ = 0;
+    watch();
+}
+
+void MemoryGuard::measure_within_command() {
+    measure_room(/*renews_reserve=*/false);
     next_look_us_ = 0;
     watch();
 }

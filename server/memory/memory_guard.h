@@ -87,6 +87,8 @@ class MemoryGuard {
     void look();
     // After a change of the settings, so that the next command sees the new limit. The steps follow in this iteration.
     void measure();
+    // Within a transaction or script, whose reserve does not grow by that. There must be a limit.
+    void measure_within_command();
     // By close_clients(), or because its input or output could not grow.
     void note_closed_client();
     // A forked child copies pages without any allocation, so the guard looks often until its next look().
@@ -106,7 +108,7 @@ class MemoryGuard {
 
   private:
     bool look_if_due();
-    std::int64_t measure_room();
+    std::int64_t measure_room(bool renews_reserve = true);
     // Returns whether writers must wait.
     bool relieve(std::int64_t room, std::int64_t now_us);
     // Returns whether writers must wait for its decision.
@@ -121,6 +123,7 @@ class MemoryGuard {
     Restrictions restrictions_;
     std::uint64_t watch_from_bytes_ = UINT64_MAX;
     std::uint64_t footprint_bytes_ = 0;
+    std::uint64_t least_reserve_end_bytes_ = 0;  // as a footprint
     std::int64_t next_look_us_ = 0;
     std::int64_t next_give_back_us_ = 0;
     std::optional<std::int64_t> low_at_us_;    // when room was last under two margins

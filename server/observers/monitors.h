@@ -25,7 +25,7 @@ class Monitors {
     [[nodiscard]] bool any() const { return !ids_.empty(); }
     [[nodiscard]] std::size_t count() const { return ids_.size(); }
 
-    // One line for all of them: time, database, client, words.
+    // One line for all of them: time, database, client, words. Those are shortened if the line might not fit in memory.
     void feed(const Session& from, std::span<const Bytes> words);
 
   private:

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/observers/pubsub.h"
 
+#include <fmt/core.h>
+
 #include <memory>
 #include <optional>
 
@@ -52,6 +54,10 @@ void note_class(Session& session) {
 class PubSub::Message {
   public:
     explicit Message(std::initializer_list<Bytes> words) : words_(words) {}
+    // The last word is sent behind the others, from a chunk that several messages share.
+    Message(std::initializer_list<Bytes> words, const SharedChunk& last_word) : tail(&last_word), words_(words) {}
+
+    const SharedChunk* const tail = nullptr;
 
     const SharedChunk& encoded(int protocol) {
         auto& chunk = chunks_[protocol == 3 ? 1 : 0];
@@ -59,6 +65,7 @@ class PubSub::Message {
             std::string text;
             append_request(text, words_);      // an array of bulks is what a request is too;
             if (protocol == 3) text[0] = '>';  // and a push differs from an array in its first byte
+            if (tail != nullptr) ++text[1];    // the number of words has one digit
             chunk.emplace(text);
         }
         return *chunk;
@@ -195,9 +202,13 @@ std::size_t PubSub::publish(Bytes channel, Bytes message) {
         Message words{"message", channel, message};
         sent += deliver(*topic, words);
     }
+    constexpr std::size_t kMinSharedBytes = 1024;
+    std::optional<SharedChunk> text;
     for (const Topic* pattern : patterns_) {
         if (!glob_match(pattern->name, channel)) continue;
-        Message words{"pmessage", pattern->name, channel, message};
+        if (!text && message.size() >= kMinSharedBytes) text.emplace(fmt::format("${}\r\n{}\r\n", message.size(), message));
+        Message words = text ? Message{{"pmessage", pattern->name, channel}, *text}
+                             : Message{"pmessage", pattern->name, channel, message};
         sent += deliver(*pattern, words);
     }
     delivering_ = false;
@@ -223,6 +234,7 @@ std::size_t PubSub::deliver(const Topic& topic, Message& message) {
         if (session.closing) continue;
         ++sent;
         push(session, message.encoded(session.reply.protocol()));
+        if (message.tail != nullptr && !session.closing) push(session, *message.tail);
     }
     return sent;
 }

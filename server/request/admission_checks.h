@@ -344,6 +344,7 @@ struct ProcessMemory {
     static Verdict check(auto& server, Session& session, Request& request) {
         static constexpr ErrorText kNoReserve{
             "OOM the writes of this transaction or script do not fit in 'memory-limit'."};
+        server.dispatcher.close_holes();
         if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
         // Subscribers are closed when a message does not fit, but the replication stream must take it.
         if (!request.command().is(Flag::write) && !server.replicator.active()) return Verdict::pass;
@@ -356,6 +357,18 @@ struct ProcessMemory {
         bytes = std::max(2 * bytes, bytes_for_many_arguments(server, request.call()));
         return bytes + PoolRoom::kMinRequestBytes < allocatable_with_reserve() ? Verdict::pass
                                                                                : request.refuse(kNoReserve);
+    }
+};
+
+// One write can wake thousands of clients, which all get their replies before the memory guard looks again.
+struct WokenClients {
+    static constexpr Origin kOrigins = Origin::resumed;
+    static bool applies_to(const Call& call) { return call.command->is(Flag::blocking); }
+    template <Origin>
+    static Verdict check(auto& /*server*/, Session& /*session*/, Request& request) {
+        static constexpr ErrorText kNoMemoryForWoken{
+            "OOM the replies of the clients that were woken together do not fit in 'memory-limit'."};
+        return allocatable_with_reserve() != 0 ? Verdict::pass : request.refuse(kNoMemoryForWoken);
     }
 };
 

@@ -98,19 +98,20 @@ class Table {
 };
 
 // The order decides which error a request gets, and follows Redis where Redis has the check.
-using Checks = Table<Authentication,  // first, so that an unauthenticated client cannot learn which commands exist
-                     UserCeiling,     // before the refusals, which take time too
-                     Syntax, ProtectedCommand, OpenTransaction, StaleReplicaInScript, Permissions, ReadOnlyScript,
-                     LockedKeys,  // before the slot: a request for a locked key must not be redirected either
-                     KeysBeingRead,
-                     NamespaceLevel,  // before the slot, because ASK is a read at that level
-                     ClusterSlot,
-                     NamespaceMemory,  // before the server's limit, so that a namespace first evicts its own excess
-                     MaxMemory, ProcessMemory, FailedPersistence, Subscription, LoadingData, ReplicationRole,
-                     StaleReplica, ScriptSlot, ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds, SiteKeys,
-                     KeyLoading,          // after the refusals, so that a refused request reads nothing
-                     Precomputing,        // likewise
-                     PartialFlush,        // after the refusals, as it deletes keys
-                     ConsistencyLevels>;  // last, as it prepares the request to run
+using Checks =
+    Table<Authentication,  // first, so that an unauthenticated client cannot learn which commands exist
+          UserCeiling,     // before the refusals, which take time too
+          Syntax, ProtectedCommand, OpenTransaction, StaleReplicaInScript, Permissions, ReadOnlyScript,
+          LockedKeys,  // before the slot: a request for a locked key must not be redirected either
+          KeysBeingRead,
+          NamespaceLevel,  // before the slot, because ASK is a read at that level
+          ClusterSlot,
+          NamespaceMemory,  // before the server's limit, so that a namespace first evicts its own excess
+          MaxMemory, ProcessMemory, WokenClients, FailedPersistence, Subscription, LoadingData, ReplicationRole,
+          StaleReplica, ScriptSlot, ClientPause, BusyScript, FailedAuditLog, NamespaceFeeds, SiteKeys,
+          KeyLoading,          // after the refusals, so that a refused request reads nothing
+          Precomputing,        // likewise
+          PartialFlush,        // after the refusals, as it deletes keys
+          ConsistencyLevels>;  // last, as it prepares the request to run
 
 }  // namespace keel::admission

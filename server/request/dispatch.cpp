@@ -107,6 +107,8 @@ Status Dispatcher::admit_from_script(Session& client, const Call& call, int db, 
     return admitted;
 }
 
+void Dispatcher::close_holes() { server_.memory.holes.work(); }
+
 bool Dispatcher::may_precompute(const Call& call, int db) { return server_.precomputations.may_be_long(call, db); }
 
 bool Dispatcher::precompute_from_stream(Session& primary, const Call& call, int db, bool is_in_transaction) {

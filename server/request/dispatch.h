@@ -59,6 +59,7 @@ class Dispatcher final : public Executor {
     [[nodiscard]] bool may_delay_stream(const Session& primary) const override {
         return admission_.may_delay_stream(primary);
     }
+    void close_holes() override;
     [[nodiscard]] bool may_precompute(const Call& call, int db) override;
     [[nodiscard]] bool precompute_from_stream(Session& primary, const Call& call, int db,
                                               bool is_in_transaction) override;

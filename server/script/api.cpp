@@ -54,10 +54,11 @@ int redis_log(lua_State* lua) {
     if (lua_isnumber(lua, -count) == 0) return raise_error(lua, "ERR First argument must be a number (log level).");
     const double level = lua_tonumber(lua, 1);
     if (!(level >= 0 && level < kLevels)) return raise_error(lua, "ERR Invalid log level.");
+    constexpr std::size_t kMaxLineBytes = std::size_t{256} * 1024;
     std::string text;
-    for (int i = 2; i <= count; ++i) {
+    for (int i = 2; i <= count && text.size() < kMaxLineBytes; ++i) {
         if (i > 2) text += ' ';
-        text += bytes_at(lua, i);
+        text += bytes_at(lua, i).substr(0, kMaxLineBytes - text.size());
     }
     write_log(static_cast<int>(level), text);
     return 0;

@@ -267,6 +267,7 @@ Status CommandApplier::run_queue() {
     auto number = queued_numbers_.begin();
     for (Call& call : queue_.kept()) {
         running_number_ = *number++;
+        replay_.executor.close_holes();
         if (done) done = execute(call);
     }
     queued_numbers_.clear();
@@ -294,17 +295,7 @@ Status LogApplier::require_room() {
     return room_->require(0);
 }
 
-bool LogApplier::close_holes() {
-    constexpr std::int64_t kStepUs = 5000;
-    constexpr std::uint64_t kUsefulBytes = std::uint64_t{1} << 20;
-    replay_.background.drain();
-    static_cast<void>(purge_allocator());
-    const std::uint64_t before = resident_bytes();
-    Compactor compactor{replay_.keyspace, replay_.clock};
-    for (compactor.start(); compactor.step(kStepUs);) purge_allocator_above(kUsefulBytes);
-    static_cast<void>(purge_allocator());
-    return resident_bytes() + kUsefulBytes < before;
-}
+bool LogApplier::close_holes() { return compact_at_once(replay_.keyspace, replay_.clock, replay_.background); }
 
 Status LogApplier::run(Call& call) {
     const std::int32_t delay_us = replay_.settings.snapshot.key_load_delay_us;  // for tests
@@ -319,7 +310,7 @@ Status LogApplier::run(Call& call) {
     if (room_ != nullptr) make_room_for(call);
     const std::uint64_t errors_before = session_.reply.errors_written();
     replay_.executor.replay(session_, call);
-    if (replay_.keyspace.cold_store != nullptr) replay_.keyspace.cold_store->make_room_now();
+    if (replay_.keyspace.cold_store != nullptr) replay_.keyspace.cold_store->make_room_now(0);
     if (!session_.output.empty()) session_.output.clear();
     if (session_.reply.errors_written() == errors_before) [[likely]]
         return room_ != nullptr ? require_room() : Status{};

@@ -142,7 +142,8 @@ rdb::SnapshotContent Snapshots::content(bool log_base) const {
 // ---- Loading ----
 
 LoadRoom Snapshots::make_load_room() const {
-    return LoadRoom{deps_.settings.memory, [this] {
+    return LoadRoom{deps_.settings.memory, [this](std::uint64_t bytes) {
+                        if (deps_.keyspace.cold_store != nullptr) deps_.keyspace.cold_store->make_room_now(bytes);
                         if (deps_.lazy_free.pending_objects() != 0) deps_.background.drain();
                     }};
 }

@@ -117,8 +117,9 @@ void Cooler::flush() {
     if (envelope_.capacity() > kMaxColdKeyBytes) std::string{}.swap(envelope_);
     if (collected_.empty()) return;
     const bool may_skip = shared_.settings.tier.mode == TierMode::disk;
-    const auto batch = std::make_shared<Batch>(
-        Batch{std::exchange(collected_, {}), reserve_codecs(), shared_.settings.memory.max_bytes, may_skip});
+    const auto batch = std::make_shared<Batch>(Batch{std::exchange(collected_, {}), reserve_codecs(),
+                                                     shared_.settings.memory.max_bytes,
+                                                     shared_.settings.memory.limit_bytes, may_skip});
     thread_.submit([this, batch] { compress(*batch); }, [this, batch] { on_compressed(*batch); });
 }
 
@@ -127,6 +128,7 @@ void Cooler::compress(Batch& batch) {
     constexpr std::uint64_t kLongRun = 256;
     constexpr std::uint64_t kSampleInterval = 16;
     compressor_.set_max_memory(batch.max_memory_bytes);
+    compressor_.set_memory_limit(batch.memory_limit_bytes);
     for (Codec& codec : batch.codecs) compressor_.add_spare_codec(std::move(codec));
     for (const PendingValue& value : batch.values) {
         const bool skips =

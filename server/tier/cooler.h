@@ -46,6 +46,7 @@ class Cooler {
         std::vector<PendingValue> values;
         std::vector<Codec> codecs;  // spare ones for the compressor; afterwards those that it has retired
         std::uint64_t max_memory_bytes;
+        std::uint64_t memory_limit_bytes;
         bool may_skip;
         std::string envelopes{};
         std::vector<std::size_t> ends{};  // in `envelopes`, where an incompressible value has no bytes

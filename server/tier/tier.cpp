@@ -12,6 +12,7 @@
 #include "server/core/key_gate.h"
 #include "server/core/loading.h"
 #include "server/core/scheduler.h"
+#include "server/memory/hole_closer.h"
 #include "server/memory/reclaimer.h"
 #include "server/net/poller.h"
 #include "server/session/session.h"
@@ -171,7 +172,8 @@ tier::Pressure Tier::pressure() const {
     const bool uses_disk = disk_ && shared_.settings.tier.mode == TierMode::disk;
     tier::Pressure now{
         .max_bytes = signed_bytes(shared_.settings.memory.max_bytes),
-        .used_bytes = signed_bytes(tier::saturating_minus(used_bytes(), unfreed_bytes)) - spared_bytes_,
+        .used_bytes =
+            signed_bytes(tier::saturating_minus(used_bytes(), unfreed_bytes)) - spared_bytes_ + wanted_free_bytes_,
         .cold_bytes = static_cast<std::int64_t>(static_cast<double>(usage.keys()) * cooler_.bytes_per_key()),
         .pending_bytes = signed_bytes(uses_disk ? pending_bytes() : cooler_.pending_bytes()),
         .lacking_bytes = signed_bytes(large_loads_.lacking_bytes()),
@@ -340,11 +342,13 @@ void Tier::cron() {
 
 // A load may take the hot share, and more of the disk. Otherwise data that fitted would not fit again if it compresses a
 // little worse in its new order.
-void Tier::make_room_now() {
+void Tier::make_room_now(std::uint64_t free_bytes) {
     ++shared_.load_steps;
     has_loaded_ = has_loaded_ || deps_.loading.active();
     segments_.set_loading(has_loaded_);
+    wanted_free_bytes_ = signed_bytes(std::min(free_bytes, shared_.settings.memory.max_bytes));
     make_room();
+    wanted_free_bytes_ = 0;
 }
 
 // The last search may predate the last values. The margin is for the first clients.
@@ -377,6 +381,7 @@ void Tier::make_room(std::int64_t margin_bytes) {
     spare_written_value();
     is_blocking_ = true;
     for (cool();; cool()) {
+        deps_.holes.make_room(static_cast<std::uint64_t>(wanted_free_bytes_) + shared_.settings.memory.max_bytes / 32);
         const tier::Pressure now = pressure();
         if (now.used_bytes + margin_bytes <= now.max_bytes || !now.is_making_room()) break;
         if ((now.is_exhausted || !now.should_start()) && !wait_for_a_job()) break;

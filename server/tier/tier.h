@@ -22,6 +22,7 @@
 
 namespace keel {
 
+class HoleCloser;
 class KeyGate;
 class MemoryLimit;
 class Reclaimer;
@@ -35,6 +36,7 @@ class Tier final : public cold::Store, public Service {
         KeyGate& key_gate;
         Reclaimer& reclaimer;
         MemoryLimit& memory_limit;
+        HoleCloser& holes;
     };
 
     explicit Tier(const Dependencies& deps);
@@ -91,7 +93,7 @@ class Tier final : public cold::Store, public Service {
     [[nodiscard]] cold::DiskEviction disk_eviction() const override;
     void wait_for(const KeyLoad& load) override { disk_->reads.wait_for(load); }
     [[nodiscard]] std::uint64_t loaded_bytes() const override { return lender_.loaded_bytes(); }
-    void make_room_now() override;
+    void make_room_now(std::uint64_t free_bytes) override;
     [[nodiscard]] std::uint64_t coolable_bytes() const override;
     [[nodiscard]] std::uint64_t spare_bytes() const override;
 
@@ -151,7 +153,8 @@ class Tier final : public cold::Store, public Service {
     int written_db_ = 0;
     std::string written_key_;
     std::int64_t spared_bytes_ = 0;
-    bool is_blocking_ = false;  // in make_room()
+    std::int64_t wanted_free_bytes_ = 0;  // during make_room_now()
+    bool is_blocking_ = false;            // in make_room()
     bool is_cooling_ = false;
     bool is_applying_ = false;  // a command of the primary or the AOF, which must not fail
     bool was_writing_overdue_ = false;

@@ -30,14 +30,18 @@ def fill_cache(c, tag=""):
     pytest.fail("the cache has not filled the memory")
 
 
-@contextlib.contextmanager
-def within_the_limit(server):
+def peak_bytes(server):
     """The peak of the resident memory, without the program's own pages, which the kernel can drop."""
-    process = pathlib.Path("/proc/%d" % server.pid)
-    (process / "clear_refs").write_text("5")
+    status = pathlib.Path("/proc/%d/status" % server.pid).read_text()
+    kb = {name: int(value) for name, value in re.findall(r"(\w+):\s*(\d+) kB", status)}
+    return (kb["VmHWM"] - kb["RssFile"]) * 1024
+
+
+@contextlib.contextmanager
+def within_the_limit(server, limit=LIMIT):
+    pathlib.Path("/proc/%d/clear_refs" % server.pid).write_text("5")
     yield
-    kb = {name: int(value) for name, value in re.findall(r"(\w+):\s*(\d+) kB", (process / "status").read_text())}
-    assert (kb["VmHWM"] - kb["RssFile"]) * 1024 < LIMIT
+    assert peak_bytes(server) < limit
 
 
 def connect(server):

@@ -198,3 +198,64 @@ def test_reads_of_a_full_compressed_cache_evict_no_key(start, requests_for):
                 assert not isinstance(c.pipeline(requests_for(range(first, first + 500)))[-1], Error)
         assert c("DBSIZE") == before
         assert number(c, "tier", "tier_promoted_values") > promoted + 1000
+
+
+def test_monitors_of_a_large_binary_value(start):
+    server = start(CONFIG)
+    with connect(server) as c, connect(server) as first, connect(server) as second:
+        fill_cache(c)
+        assert first("MONITOR") == second("MONITOR") == "OK"
+        with within_the_limit(server):
+            assert c.pipeline([["SET", "large", bytes(6 * MB)], ["SET", "small", bytes(1000)]]) == ["OK", "OK"]
+        for monitor in (first, second):
+            assert monitor.read().endswith('"large" "%s... (%d more bytes)"' % ("\\x00" * 128, 6 * MB - 128))
+            assert monitor.read().endswith('"small" "%s"' % ("\\x00" * 1000))
+
+
+def test_searches_for_a_word_that_one_document_repeats(start):
+    server = start({**CONFIG, "memory-limit": 2 * LIMIT})
+    with contextlib.ExitStack() as stack:
+        c, *clients = (stack.enter_context(connect(server)) for _ in range(31))
+        assert c.pipeline([["FT.CREATE", "i", "PREFIX", 1, "doc", "SCHEMA", "t", "TEXT"],
+                           ["HSET", "doc", "t", "hello " * 2_700_000]]) == ["OK", 1]
+        assert c("FT.SEARCH", "i", "hello", "NOCONTENT") == [1, b"doc"]
+        fill_cache(c)
+        with within_the_limit(server, 2 * LIMIT):
+            c.send("DEBUG", "SLEEP", 0.1)  # so that the searches start in one iteration
+            for client in clients:
+                client.send("FT.SEARCH", "i", "hello", "NOCONTENT")
+            assert all(reply == [1, b"doc"] or is_oom(reply) for reply in (client.read() for client in clients))
+
+
+def test_a_large_message_for_many_patterns(start):
+    server = start(CONFIG)
+    message = RANDOM.randbytes(900_000)
+    with contextlib.ExitStack() as stack:
+        c, *subscribers = (stack.enter_context(connect(server)) for _ in range(101))
+        for i, subscriber in enumerate(subscribers):
+            subscriber("PSUBSCRIBE", "[a%d]*" % i)
+        fill_cache(c)
+        with within_the_limit(server):
+            assert c("PUBLISH", "a", message) == 100
+        for i, subscriber in enumerate(subscribers):
+            assert subscriber.read() == [b"pmessage", b"[a%d]*" % i, b"a", message]
+
+
+def test_one_entry_wakes_more_readers_than_there_is_memory_for(start):
+    server = start(CONFIG)
+    entry = [b"1-1", [b"field", RANDOM.randbytes(500_000)]]
+    with contextlib.ExitStack() as stack:
+        c, *readers = (stack.enter_context(connect(server)) for _ in range(301))
+        fill_cache(c)
+        for reader in readers:
+            reader.send("XREAD", "BLOCK", 0, "STREAMS", "stream", "$")
+        wait_for(lambda: number(c, "clients", "blocked_clients") == len(readers))
+        with within_the_limit(server):
+            assert c("XADD", "stream", entry[0], *entry[1]) == entry[0]
+            assert c("PING") == "PONG"
+        replies = []
+        for reader in readers:
+            with contextlib.suppress(OSError):  # the clients with the largest buffers may be closed
+                replies.append(reader.read())
+        assert [[b"stream", [entry]]] in replies
+        assert all(reply == [[b"stream", [entry]]] or is_oom(reply) for reply in replies)

@@ -220,6 +220,7 @@ Result<std::size_t> IndexSource::complete_row(std::span<const Input> inputs, Bat
     for (const Input& input : inputs) {
         Column& out = batch.columns[input.column];
         if (out.size() > row) continue;
+        if (exceeds_pool(cost)) return kNoMemoryForRead;  // the read budget is asked only between rows
         if (is_gone || !is_part_of_value(input)) {
             out.push_back(is_gone ? Value{} : compute(input, match));
         } else {

@@ -14,6 +14,7 @@
 
 #include <functional>
 
+#include "datatypes/command/slicer.h"
 #include "datatypes/search/index/catalog.h"
 #include "datatypes/search/index/reader.h"
 
@@ -65,6 +66,8 @@ class Execution {
     // For temporary memory. Beyond the limit, the query fails when the step ends.
     void charge(std::size_t bytes) {
         if ((charged_bytes_ += bytes) > kMaxQueryBytes) fail(kQueryTooLarge);
+        // The read budget is asked only between steps.
+        if (bytes > PoolRoom::kMinRequestBytes && bytes > PoolRoom::free_bytes()) fail(kNoMemoryForRead);
     }
     // If it returns true, the caller stops looking for matches, and the reply is marked as partial.
     [[nodiscard]] bool must_truncate() { return is_partial_ = is_late_; }

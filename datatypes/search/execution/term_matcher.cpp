@@ -86,6 +86,14 @@ void TermMatcher::read(Source& source, DocId end, const Mask& wanted, Mask& matc
 void TermMatcher::read_copies(DocId page, const Mask& wanted, Mask& matched) {
     std::optional<std::uint32_t> term;
     found_.resize(found_count_);
+    // One document can have millions of the terms. The occurrences are copied once more for positions.
+    const std::size_t copies = copies_[page / kPageIds].size();
+    if (copies > most_read_copies_) {
+        execution_.charge((copies - std::exchange(most_read_copies_, copies)) * (sizeof(Run) + 2 * sizeof(Occurrence)));
+        if (!execution_.status()) return;
+        runs_.reserve(runs_.size() + copies);
+        found_.reserve(found_count_ + copies);
+    }
     for (const Copied& one : copies_[page / kPageIds]) {
         if (!wanted.has(one.occurrence.doc)) continue;
         if (std::exchange(term, one.term) != one.term) runs_.push_back({sources_[0].fields, one.idf, 0});

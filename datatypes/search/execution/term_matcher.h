@@ -81,6 +81,7 @@ class TermMatcher final : public Matcher {
     absl::InlinedVector<Run, 4> runs_;
     std::vector<Occurrence> merged_;
     std::vector<std::vector<Copied>> copies_;  // by page
+    std::size_t most_read_copies_ = 0;         // of one page
     std::uint32_t copied_count_ = 0;
 };
 

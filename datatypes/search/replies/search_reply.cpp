@@ -161,6 +161,10 @@ class SearchReplyWriter {
         };
         for (const Output& field : fields_) {
             if (bytes > kMaxQueryBytes) break;
+            if (exceeds_pool(bytes)) {  // the read budget is asked only between documents
+                length.end(count);
+                return kNoMemoryForRead;
+            }
             if (const std::optional<Bytes> text = value_of(field, doc)) add(field.name, &field, *text);
         }
         if (has_whole_hash_) {

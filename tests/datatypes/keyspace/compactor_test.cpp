@@ -11,6 +11,8 @@
 
 #include "datatypes/encodings/line_heap.h"
 #include "datatypes/encodings/small_heap.h"
+#include "datatypes/keyspace/namespaces.h"
+#include "protocol/base/background.h"
 #include "tests/support/command_runner.h"
 
 using namespace keel;
@@ -125,4 +127,22 @@ TEST_CASE("compactor: nothing moves while the background thread frees") {
     small_heap().share(false);
     CHECK_FALSE(compactor.step(1000));
     CHECK_FALSE(compactor.running());
+}
+
+TEST_CASE("compactor: a pass at once moves keys although they are still being counted") {
+    CommandRunner keel;
+    fill(keel);
+    thin_out(keel);
+    const std::string before = content(keel);
+    [[maybe_unused]] const std::size_t held_before = held();
+    keel.memory.max_bytes = std::uint64_t{1} << 30;
+    keel.keyspace.configure_namespaces(keel.settings);
+    REQUIRE(keel.keyspace.accounts()->is_scanning());
+
+    Background background{[] {}};
+    compact_at_once(keel.keyspace, keel.clock, background);
+    CHECK(content(keel) == before);
+#if !defined(KEEL_SANITIZED)
+    CHECK(held() < held_before * 2 / 3);
+#endif
 }

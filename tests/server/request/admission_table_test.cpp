@@ -46,6 +46,7 @@ struct FakeParts {
         return Room::none;
     }
     static void begin_laps() {}
+    static void close_holes() {}
     static void wait_for_room(Session& session) { session.parked = Parked::room; }
     [[nodiscard]] static const Call* running() { return nullptr; }
     static Status check_permissions(Session& /*session*/, const Call& /*call*/, acl::Where /*where*/) {
