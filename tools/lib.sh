@@ -81,6 +81,7 @@ WISHED_NEEDS=(
     "strace (delays of the disk) | has_program strace                    | strace"
     "bindfs (a disk that hangs) | has_program bindfs                     | bindfs"
     "Node.js and npm (ioredis) | has_npm                                | nodejs&npm"
+    "Sidekiq (user limits)     | has_program sidekiq                     | ruby-sidekiq"
     "iproute2 (network namespaces, health check) | has_program ss       | iproute2"
     "logrotate                 | has_program /usr/sbin/logrotate        | logrotate"
     "valgrind (instructions a request) | has_program valgrind           | valgrind"

@@ -37,6 +37,7 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
     const std::uint32_t max_clients = settings_.clients.max_clients;
     const auto is_full = [&] { return clients_.count() >= max_clients + reserved_.count() || !has_room_(); };
     if (is_full()) clients_.close_gone();
+    if (is_full()) clients_.close_abandoned();
     const bool needs_reserve = is_full();
     if (needs_reserve && settings_.replication.consistency_voters == 0)
         return refuse(incoming, accepted.peer, errors::kTooManyClients.text);

@@ -134,6 +134,8 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     const std::uint64_t passes_before = stats_.parse_passes;
 
     const std::span<Connection* const> queued = run_queue_.begin_turn(shares_.has_several_users());
+    const std::size_t handshakes_before = run_queue_.handshake_count();
+    budget_.set_contended(run_queue_.is_contended());
     budget_.refill();
     if (offload_.has_threads()) offload_.begin_turn(ready);
     reader_.serve_ready(ready);
@@ -157,7 +159,7 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
     batch_.run();
     run_queue_.end_turn(served);
     if (run_queue_.handshake_count() != 0) [[unlikely]]
-        serve_handshakes();
+        serve_handshakes(handshakes_before);
 
     const std::uint64_t took = CycleClock::ns(CycleClock::ticks() - started);
     const std::uint64_t executed = stats_.loop.execute_ns + stats_.loop.record_ns - executed_before;
@@ -168,7 +170,10 @@ std::size_t ClientSet::turn(std::int64_t now_ms) {
 }
 
 // They have a budget of their own, so that neither they nor the connected clients can starve the others.
-[[gnu::noinline]] void ClientSet::serve_handshakes() {
+// After a burst of them, the events of connected clients may still wait in the kernel, and go first.
+[[gnu::noinline]] void ClientSet::serve_handshakes(std::size_t count_before) {
+    constexpr std::size_t kBurst = 128;
+    if (run_queue_.handshake_count() >= count_before + kBurst) return;
     budget_.refill();
     for (std::size_t left = run_queue_.handshake_count(); left > 0 && !budget_.spent(); --left) {
         if (Connection* const connection = run_queue_.take_handshake()) reader_.serve_handshake(*connection);
@@ -289,6 +294,12 @@ void ClientSet::close_gone() {
             connection.ending = connection.ending || hung_up;
         if ((event.events & ~EPOLLIN) != 0) wrote_to(connection);
     }
+}
+
+void ClientSet::close_abandoned() {
+    if (batch_.is_running()) return;
+    Session* const abandoned = shares_.last_throttled([](Session& session) { return connection_of(session).hung_up; });
+    if (abandoned != nullptr) close(*abandoned);
 }
 
 // ---- The end ----

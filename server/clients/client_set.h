@@ -89,6 +89,9 @@ class ClientSet final : public Sessions {
     // Closes clients that hung up before now, without waiting for the turn that would notice it. To be called while Asio
     // is polled, when a newcomer finds no place.
     void close_gone();
+    // Closes a throttled client that has hung up, and drops its requests. Such clients would otherwise fill
+    // `maxclients` if their user times out and reconnects.
+    void close_abandoned();
 
     // ---- Sessions ----
 
@@ -145,7 +148,7 @@ class ClientSet final : public Sessions {
 
   private:
     [[nodiscard]] static bool is_gone(const Connection& connection);
-    void serve_handshakes();
+    void serve_handshakes(std::size_t count_before);
     void free_buried();
     void free_output(Connection& connection);
     void bury(Connection& connection);

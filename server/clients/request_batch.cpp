@@ -256,9 +256,10 @@ bool RequestBatch::yield_to_other_users(Connection& connection, const Call& call
 }
 
 // `share` is that of the session before the request.
-void RequestBatch::charge(Session& session, const Call& call, Share& share, std::uint64_t cpu_ns) {
+void RequestBatch::charge(Session& session, const Call& call, Share& share, std::uint64_t cpu_ns,
+                          std::uint64_t output_before) {
     if (deps_.run_queue.is_contended()) deps_.run_queue.charge(share, cpu_ns);
-    if (session.has_ceiling) deps_.shares.charge(session, call);
+    if (session.has_ceiling) deps_.shares.charge(session, call, session.output_end() - output_before);
 }
 
 template <TraceMode kMode, bool kCharges>
@@ -275,10 +276,12 @@ template <TraceMode kMode, bool kCharges>
         if (kCharges && yield_to_other_users(*connection, item.call)) continue;
         Share* const share = kCharges ? session.share.of : nullptr;
         const std::uint64_t cpu_before = kCharges ? session.cpu_ns : 0;
+        const std::uint64_t output_before = kCharges ? session.output_end() : 0;
         running_ = connection;
         const Ran ran = execute_request<kMode>(deps_.dispatcher, session, item.call);
         running_ = nullptr;
-        if (kCharges && ran == Ran::done) charge(session, item.call, *share, session.cpu_ns - cpu_before);
+        if (kCharges && ran == Ran::done)
+            charge(session, item.call, *share, session.cpu_ns - cpu_before, output_before);
         deps_.write_queue.add(*connection);
         if (ran == Ran::parked) [[unlikely]] {
             look_ahead(*connection);

@@ -114,7 +114,7 @@ class RequestBatch {
     void execute_items();
     void execute_observed_items();
     bool yield_to_other_users(Connection& connection, const Call& call);
-    void charge(Session& session, const Call& call, Share& share, std::uint64_t cpu_ns);
+    void charge(Session& session, const Call& call, Share& share, std::uint64_t cpu_ns, std::uint64_t output_before);
     bool run_before(Bytes rest);
     void look_ahead(const Connection& connection);
     void take_back(Connection& connection, std::size_t from);

@@ -35,8 +35,10 @@ class TurnBudget {
     [[nodiscard]] std::int64_t now_ms() const { return now_ms_; }
     void set_now(std::int64_t now_ms) { now_ms_ = now_ms; }
 
+    // While users compete for the event loop, an iteration is shorter: a light user waits for up to two of them.
+    void set_contended(bool on) { ns_per_us_ = on ? 250 : 1000; }
     void refill() {
-        execute_ns_end_ = stats_.loop.execute_ns + static_cast<std::uint64_t>(execute_us_) * 1000 + 1;
+        execute_ns_end_ = stats_.loop.execute_ns + static_cast<std::uint64_t>(execute_us_) * ns_per_us_ + 1;
         bytes_in_end_ = stats_.bytes_in + kInputBytes;
     }
     // Accounts for time that was spent outside of commands.
@@ -54,6 +56,7 @@ class TurnBudget {
 
     const Stats& stats_;
     const std::int32_t& execute_us_;
+    std::uint64_t ns_per_us_ = 1000;
     std::uint64_t execute_ns_end_ = 0;
     std::uint64_t bytes_in_end_ = 0;
     std::int64_t now_ms_ = 0;

@@ -23,12 +23,17 @@ UserUsage counters_of(const Session& session) {
 }
 
 // Messages are not the cost of a request.
-UserUsage take_uncharged(Session& session) {
+UserUsage take_uncharged(Session& session, std::uint64_t output_of_request = 0) {
     const std::uint64_t end = session.output_end();
     const std::uint64_t output = end - std::min(end, std::exchange(session.share.charged_output, end));
     const bool gets_messages = session.subscribed() || session.monitor;
     return {.cpu_ns = session.cpu_ns - std::exchange(session.share.charged_cpu_ns, session.cpu_ns),
-            .bytes_out = gets_messages ? 0 : output};
+            .bytes_out = gets_messages ? std::min(output, output_of_request) : output};
+}
+
+// AUTH, HELLO, RESET and QUIT let an operator leave a throttled user.
+bool never_waits(const Session& session, const Call& call) {
+    return (call.command != nullptr && call.command->is(Flag::no_auth)) || is_between_servers(session, call);
 }
 
 }  // namespace
@@ -62,11 +67,9 @@ void Share::charge(const UserUsage& cost, std::int64_t now_us) {
     may_be_in_debt_ = debt_end_us() > now;
 }
 
-// AUTH, HELLO, RESET and QUIT let an operator leave a throttled user.
 bool Share::must_wait(const Session& session, const Call& call) {
     may_be_in_debt_ = may_be_in_debt_ && debt_end_us() > static_cast<double>(all_.clock_.steady_us());
-    const bool is_exempt = call.command != nullptr && call.command->is(Flag::no_auth);
-    return may_be_in_debt_ && !is_exempt && !is_between_servers(session, call);
+    return may_be_in_debt_ && !never_waits(session, call);
 }
 
 void Share::park(Session& session) {
@@ -161,17 +164,19 @@ void Shares::remove_unused(absl::FunctionRef<bool(Bytes user)> is_user) {
 
 // ---- Ceilings
 
-void Shares::charge(Session& session, const Call& call) {
-    UserUsage cost = take_uncharged(session);
+// A request that never waits is not charged, or a stream of logins would keep the others waiting for ever.
+void Shares::charge(Session& session, const Call& call, std::uint64_t reply_bytes) {
+    UserUsage cost = take_uncharged(session, reply_bytes);
     cost.requests = 1;
     cost.bytes_in = call.request_bytes;
     session.share.ticket = 0;
     const bool was_dropped = session.is_unreachable && call.command != nullptr && call.command->is(Flag::readonly);
-    if (!was_dropped && !is_between_servers(session, call)) session.share.of->charge(cost, clock_.steady_us());
+    if (!was_dropped && !never_waits(session, call)) session.share.of->charge(cost, clock_.steady_us());
 }
 
 void Shares::charge_late_reply(Session& session) {
-    const UserUsage cost = take_uncharged(session);
+    const bool was_blocked = session.last_command != nullptr && session.last_command->is(Flag::blocking);
+    const UserUsage cost = take_uncharged(session, was_blocked ? 0 : UINT64_MAX);
     if (session.client_class != ClientClass::replica) session.share.of->charge(cost, clock_.steady_us());
 }
 
@@ -180,6 +185,16 @@ void Shares::wake_first(Share& share, std::int64_t now_us) {
     share.remove_waiter(ticket, now_us);
     Session* const session = sessions_.find(id);
     if (session != nullptr && session->parked == Parked::throttled) sessions_.wake(*session);
+}
+
+Session* Shares::last_throttled(absl::FunctionRef<bool(Session&)> matches) const {
+    for (const Share* const share : throttled_) {
+        for (auto waiter = share->waiting_.rbegin(); waiter != share->waiting_.rend(); ++waiter) {
+            Session* const session = sessions_.find(waiter->second);
+            if (session != nullptr && !session->closing && matches(*session)) return session;
+        }
+    }
+    return nullptr;
 }
 
 // The cost of a request is not known in advance. Waking all sessions would parse their pipelines for nothing.

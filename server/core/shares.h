@@ -101,10 +101,12 @@ class Shares {
     void release(Session& session);
 
     // After a request of a session with a ceiling has run.
-    void charge(Session& session, const Call& call);
+    void charge(Session& session, const Call& call, std::uint64_t reply_bytes);
     // After a blocked or sliced command of such a session has ended.
     void charge_late_reply(Session& session);
     void wake_throttled();
+    // The throttled session that has the longest wait ahead among those that `matches` accepts, or null.
+    [[nodiscard]] Session* last_throttled(absl::FunctionRef<bool(Session&)> matches) const;
     [[nodiscard]] std::int64_t next_wake_us() const;
 
     // By name. O(clients + users)

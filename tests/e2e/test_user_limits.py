@@ -164,6 +164,39 @@ def test_the_writes_of_a_client_that_has_gone_run_and_its_reads_are_dropped(star
     assert c("GET", "n") == b"20" and int(info_of(c, "stats")["keyspace_hits"]) < 400
 
 
+@plain_only
+@with_and_without_threads
+def test_throttled_clients_that_have_gone_do_not_fill_maxclients(start, threads):
+    server = start({**USERS, **threads, "maxclients": 6})
+    c, app = login(server, "other"), login(server)
+    block_user(c, app)
+    for count in range(1, 5):
+        with server.client() as impatient:
+            assert impatient("AUTH", "app", "secret") == "OK"
+            impatient.send("GET", "k")
+            wait_until_throttled(c, count)
+    assert [login(server, "other")("PING") for _ in range(4)] == ["PONG"] * 4
+    with server.client() as refused:
+        assert refused.read() == TOO_MANY
+
+
+def test_logins_do_not_use_up_the_requests_of_a_user(start):
+    server = start({**USERS, "user-limit": "app requests 10"})
+    app = login(server)
+    assert app.pipeline([["AUTH", "app", "secret"]] * 50 + [["PING"]]) == ["OK"] * 50 + ["PONG"]
+    assert usage(login(server, "other"))["throttled_usec"] == 0
+
+
+def test_the_replies_of_a_subscriber_count_for_the_bandwidth(start):
+    server = start({**USERS, "user-limit": "app bandwidth 1mb"})
+    c, app = login(server, "other"), login(server)
+    assert c("SET", "large", "x" * 100_000) == "OK"
+    app("HELLO", 3)
+    app("SUBSCRIBE", "channel")
+    assert app.pipeline([["GET", "large"]] * 5) == [b"x" * 100_000] * 5
+    assert usage(c)["throttled_usec"] > 0
+
+
 def test_replication_is_neither_charged_nor_delayed(start):
     server = start({**QUICK, **USERS, "user-limit": "app bandwidth 10kb"})
     replica = start({**QUICK, "replicaof": "127.0.0.1 %d" % server.port, "masteruser": "app", "masterauth": "secret"})

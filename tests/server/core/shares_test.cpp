@@ -38,7 +38,7 @@ class SharedClients final : public Sessions {
         }
         ++connection.commands;
         connection.cpu_ns += cpu_ns;
-        shares_.charge(connection, call);
+        shares_.charge(connection, call, /*reply_bytes=*/0);
         return true;
     }
     // Every connection sends as much as it may.
