@@ -117,7 +117,7 @@ class Pair:
         self.template_bytes = 0
 
     def fill(self, kind: str, elements: int) -> None:
-        self.primary.do("FLUSHALL", "SYNC")
+        self.primary.do("DEL", "template", KEY, DESTINATION)  # a feed refuses FLUSHALL
         if kind == "json":
             self.primary.do("JSON.SET", "template", "$", "[]")
         script = "local k = KEYS[1] for i = ARGV[1] + 1, ARGV[2] do redis.call(%s) end" % FILLS[kind]
