@@ -65,7 +65,8 @@ void pop_values(Context& cx, const Key& key, Entry* entry, End end, std::size_t 
     const auto reply_one = [&cx](const ListpackItem& item) { item.reply_to(cx.reply()); };
     if (count == had && list.node_count() == 1) {  // the node is freed with the key
         list.visit_end(end, count, reply_one);
-        return erase_popped(cx, key, entry, end, count, false);
+        record_removal(cx, key, pop_event(end), count);
+        return erase_emptied(cx, key, entry);
     }
     list.pop(end, count, reply_one);
     after_taking(cx, key, entry, list, pop_event(end), count);

@@ -35,6 +35,17 @@ Status rpush(Context& cx) { return push(cx, End::tail, IfAbsent::create); }
 Status lpushx(Context& cx) { return push(cx, End::head, IfAbsent::leave); }
 Status rpushx(Context& cx) { return push(cx, End::tail, IfAbsent::leave); }
 
+[[gnu::noinline]] Status finish_long_pop(Context& cx, const Key& key, LongPop& long_pop) {
+    Entry* const entry = cx.write(key);
+    if (entry == nullptr) {
+        cx.reply().null_array();
+        return {};
+    }
+    KEEL_TRY(long_pop.status());
+    long_pop.apply(cx, key, entry);
+    return {};
+}
+
 Status pop(Context& cx, End end) {
     const Key key = cx.next_key();
     if (cx.args.left() > 1) return errors::wrong_arity(cx.command->name());
@@ -44,8 +55,8 @@ Status pop(Context& cx, End end) {
         const auto given = parse_integer(cx.args.next<Bytes>());
         if (!given || *given < 0) return errors::kMustBePositive;
         count = *given;
+        if (const auto long_pop = LongPop::take(cx, count)) return finish_long_pop(cx, key, *long_pop);
     }
-    const auto long_pop = LongPop::take(cx, count);
     Entry* entry = cx.write(key);
     KEEL_TRY(expect_type(entry, Type::list));
     if (entry == nullptr) {
@@ -55,9 +66,6 @@ Status pop(Context& cx, End end) {
             cx.reply().null();
     } else if (count == 0) {
         cx.reply().empty_array();
-    } else if (long_pop) {
-        KEEL_TRY(long_pop->status());
-        long_pop->apply(cx, key, entry);
     } else {
         KEEL_TRY(check_pop(cx, *entry, count, end == End::head ? PopOrder::first : PopOrder::last));
         pop_values(cx, key, entry, end, static_cast<std::size_t>(count), counted);
