@@ -229,7 +229,7 @@ void RequestBatch::reply_protocol_error(Connection& connection) {
 // ---- Executing ----
 
 // Resolves the calls, and prefetches their data. The arguments no longer move.
-void RequestBatch::prepare() {
+[[gnu::flatten]] void RequestBatch::prepare() {
     static_assert(kMaxRequests <= Prefetcher::kMaxCalls);
     Dispatcher& dispatcher = deps_.dispatcher;
     const auto resolve = [&](Item& item) {

@@ -49,28 +49,10 @@ Dispatcher::Dispatcher(Server& server)
           .clock = server.clock},
       admission_(server),
       traces_(server),
-      prefetcher_(server.keyspace) {}
+      prefetcher_(server.keyspace),
+      registry_(server.registry) {}
 
 // ---- Ahead ----
-
-[[gnu::flatten]] void Dispatcher::resolve(Call& call) const { resolve(call, server_.registry.find(call.words[0])); }
-
-void Dispatcher::resolve(Call& call, Command* command) const {
-    call.command = command;
-    call.is_simple = command != nullptr && command->is_simple_call(call.words.size());
-    if (!call.is_simple) {
-        call.is_simple_if_short = command != nullptr && command->is_simple_if_short(call.words.size());
-        if (command == nullptr) return;
-        if (!command->subcommands().empty() && call.words.size() > 1) {
-            // An unknown subcommand leaves the container, which cannot run: admission reports that.
-            if (Command* sub = command->subcommand(call.words[1])) call.command = command = sub;
-        }
-    }
-    const auto first = static_cast<std::uint32_t>(command->first_key());
-    if (first == 0 || first >= call.words.size()) return;
-    call.first_key_at = first;
-    call.first_key_hash = hash_key(call.words[first]);
-}
 
 void Dispatcher::prefetch(std::span<Call> calls, const Session& session) {
     while (!calls.empty()) {

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "datatypes/command/context.h"
+#include "datatypes/command/registry.h"
 #include "server/core/executor.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/request/admission.h"
@@ -48,7 +49,7 @@ class Dispatcher final : public Executor {
 
     // ---- Executor
 
-    void resolve(Call& call) const override;
+    void resolve(Call& call) const override { resolve(call, registry_.find(call.words[0])); }
     void resolve(Call& call, Command* command) const override;
     void prefetch(std::span<Call> calls, const Session& session) override;
     Status admit_from_script(Session& client, const Call& call, int db, ScriptState& script) override;
@@ -165,9 +166,28 @@ class Dispatcher final : public Executor {
     bool is_observed_ = false;                 // in that run: AfterCommand::has_observers()
     TraceHooks traces_;
     Prefetcher prefetcher_;
+    const Registry& registry_;
     const Command* prefix_command_ = nullptr;  // CONSISTENCY
     std::int64_t moment_us_ = 0;        // see moment_us(); 0 until a command inside of the running one asks
     std::int64_t browser_said_us_ = 0;  // when refuse_browser() last logged
 };
+
+// Inline, because RequestBatch calls it for every request.
+inline void Dispatcher::resolve(Call& call, Command* command) const {
+    call.command = command;
+    call.is_simple = command != nullptr && command->is_simple_call(call.words.size());
+    if (!call.is_simple) {
+        call.is_simple_if_short = command != nullptr && command->is_simple_if_short(call.words.size());
+        if (command == nullptr) return;
+        if (!command->subcommands().empty() && call.words.size() > 1) {
+            // An unknown subcommand leaves the container, which cannot run: admission reports that.
+            if (Command* sub = command->subcommand(call.words[1])) call.command = command = sub;
+        }
+    }
+    const auto first = static_cast<std::uint32_t>(command->first_key());
+    if (first == 0 || first >= call.words.size()) return;
+    call.first_key_at = first;
+    call.first_key_hash = hash_key(call.words[first]);
+}
 
 }  // namespace keel
