@@ -229,9 +229,12 @@ def test_a_replica_slices_the_first_long_command_of_a_transaction(start, origina
         wait_for(lambda: stat(copy, "total_sliced_commands") == before + 1)
         assert copy("EXISTS", "first", "out") == 0
         set_delay(copy, 0)
-        c.pipeline([["MULTI"], ["ZADD", "out", 1, "new"], ["COPY", "out", "changed"], ["EXEC"]])
         together(server, replica)
-        assert stat(copy, "total_sliced_commands") == before + 2
+        set_delay(copy, HOLD_US)  # without it, a replica that lags may have the time to copy at once
+        c.pipeline([["MULTI"], ["ZADD", "out", 1, "new"], ["COPY", "out", "changed"], ["EXEC"]])
+        wait_for(lambda: stat(copy, "total_sliced_commands") == before + 2)
+        set_delay(copy, 0)
+        together(server, replica)
 
 
 @pytest.mark.parametrize("key", ["list", "set", "zset", "hash", "pending"])
@@ -239,7 +242,8 @@ def test_migrate_and_restore(start, original, key):
     source, target = start(), primary(start)
     replica = replica_of(start, target)
     together(target, replica)
-    with source.client() as c, target.client() as t:
+    with source.client() as c, target.client() as t, replica.client() as copy:
+        set_delay(copy, 1)  # so that it slices whatever its lag
         load(original, [key], c)
         c.pipeline([["EXPIRE", key, 100_000], ["SET", "small", 1]])
         expected = state_of(c, [key, "small"])
