@@ -8,8 +8,10 @@
 
 namespace keel {
 
-void HeardSentinels::note(Bytes message, const std::string& here, const std::string& announced, std::int64_t now_us) {
+void HeardSentinels::note(Bytes message, const std::string& here, const std::string& announced, std::int64_t now_us,
+                          std::int64_t max_lag_us) {
     constexpr std::size_t kMaxIds = 100;
+    constexpr std::int64_t kMaxBurstUs = 500'000;  // messages that have waited are read together
     const auto hello = sentinel::Hello::parse(message);
     if (!hello) return;
     const std::string primary = sentinel::with_port(hello->primary);
@@ -19,14 +21,20 @@ void HeardSentinels::note(Bytes message, const std::string& here, const std::str
     }
     // A Sentinel that loses its file returns with a new id, so old ids accumulate.
     if (heard_.size() >= kMaxIds && !heard_.contains(hello->id))
-        heard_.erase(std::min_element(heard_.begin(), heard_.end(),
-                                      [](const auto& a, const auto& b) { return a.second < b.second; }));
-    heard_[hello->id] = now_us;
+        heard_.erase(std::min_element(heard_.begin(), heard_.end(), [](const auto& a, const auto& b) {
+            return a.second.received_us < b.second.received_us;
+        }));
+    Heard& heard = heard_.try_emplace(hello->id, Heard{now_us, now_us}).first->second;
+    const std::int64_t silence_us = now_us - heard.received_us;
+    const bool was_in_doubt = heard.received_us != heard.confirmed_us;
+    if (was_in_doubt && silence_us < kMaxBurstUs) return;
+    heard.received_us = now_us;
+    if (silence_us <= max_lag_us) heard.confirmed_us = now_us;
 }
 
 std::size_t HeardSentinels::count(std::int64_t since_us) const {
-    return static_cast<std::size_t>(
-        std::count_if(heard_.begin(), heard_.end(), [since_us](const auto& one) { return one.second >= since_us; }));
+    return static_cast<std::size_t>(std::count_if(
+        heard_.begin(), heard_.end(), [since_us](const auto& one) { return one.second.confirmed_us >= since_us; }));
 }
 
 }  // namespace keel

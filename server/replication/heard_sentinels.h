@@ -17,11 +17,19 @@ class HeardSentinels {
   public:
     // A message on __sentinel__:hello. `here`: the address that its sender is connected to; `announced`: this server's own, if one is
     // set. Either may stand in the message.
-    void note(Bytes message, const std::string& here, const std::string& announced, std::int64_t now_us);
+    // After a silence of more than `max_lag_us`, a Sentinel counts again with its second message. The first may have
+    // waited in the socket while this server was stalled and replaced.
+    void note(Bytes message, const std::string& here, const std::string& announced, std::int64_t now_us,
+              std::int64_t max_lag_us);
     [[nodiscard]] std::size_t count(std::int64_t since_us) const;
 
   private:
-    std::unordered_map<std::string, std::int64_t> heard_;  // by id: when
+    struct Heard {
+        std::int64_t confirmed_us;
+        std::int64_t received_us;  // later than confirmed_us while a message is in doubt
+    };
+
+    std::unordered_map<std::string, Heard> heard_;  // by id
 };
 
 }  // namespace keel

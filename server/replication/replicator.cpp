@@ -259,7 +259,8 @@ const ErrorText* Replicator::refusal_of_writes() const {
 void Replicator::note_hello(const Session& from, Bytes message) {
     const repl::Address own = parts_->own_address();
     parts_->sentinels.note(message, from.local_address, own.host.empty() ? "" : sentinel::with_port(own),
-                           parts_->deps.clock.steady_us());
+                           parts_->deps.clock.steady_us(),
+                           std::int64_t{parts_->deps.settings.replication.min_sentinels_max_lag_s} * 1'000'000);
 }
 
 std::size_t Replicator::good_sentinels() const {

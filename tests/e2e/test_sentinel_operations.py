@@ -433,3 +433,13 @@ def test_a_new_sentinel_counts_after_a_hundred_others(start):
         c.pipeline([hello(number) for number in range(100)])
         wait_for(lambda: isinstance(c("SET", "k", 1), Error), 10)
         wait_for(lambda: c.pipeline([hello(100), ["SET", "k", 1]])[1] == "OK", 10, 0.1)
+
+
+def test_messages_that_may_have_waited_during_a_stall_do_not_count(start):
+    server = start({"min-sentinels-to-write": 1, "min-sentinels-max-lag": 3})
+    hello = ["PUBLISH", "__sentinel__:hello", "127.0.0.1,26379,%040x,0,group,127.0.0.1,%d,0" % (1, server.port)]
+    with server.client() as c:
+        assert c.pipeline([hello, ["SET", "k", 1]])[1] == "OK"
+        wait_for(lambda: isinstance(c("SET", "k", 1), Error), 10)
+        assert isinstance(c.pipeline([hello, hello, ["SET", "k", 1]])[2], Error)
+        wait_for(lambda: c.pipeline([hello, ["SET", "k", 1]])[1] == "OK", 10, 0.1)
