@@ -99,7 +99,7 @@ class Group {
 
     // What is pending, the longest first. O(n log n) when first asked for.
     const ByTime& by_time();
-    // Does that work in steps, for a group that nobody else uses meanwhile.
+    // Builds the index by time in steps. No other command may use the group until it ends.
     Steps index_by_time();
     // Null until one of these was called.
     [[nodiscard]] const ByTime* time_index() const { return by_time_.get(); }
