@@ -93,7 +93,8 @@ class Effects {
     void replicate_words(int db, std::span<const Bytes> words, Block* block) {
         if (!heard_) return;
         more_ = true;
-        Rewrite& rewrite = rewrites_.emplace_back(Rewrite{db, {}, BlockPtr{block != nullptr ? block->share() : nullptr}});
+        Rewrite& rewrite =
+            rewrites_.emplace_back(Rewrite{db, {}, BlockPtr{block != nullptr ? block->share() : nullptr}});
         for (const Bytes word : words) {
             const bool is_block = block != nullptr && word.data() == block->data();
             if (is_block) rewrite.block_word = rewrite.words.size();

@@ -315,7 +315,7 @@ struct CommandSpec {
     KeyFinder find_keys = nullptr;
     DatabaseFinder find_database = nullptr;
     Planner precompute = nullptr;
-    LongTest may_be_long = nullptr;  // null: that depends on the size of its values
+    LongTest may_be_long = nullptr;    // null: that depends on the size of its values
     Handler::Plain fan_out = nullptr;  // coordinates it under CLUSTER FANOUT (fanout.h); null: its tips suffice
     // What a replica needs to apply this write. A primary refuses it while a voter runs an older release.
     Release needs_release = Release::v0_1;

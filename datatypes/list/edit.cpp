@@ -74,7 +74,8 @@ std::unique_ptr<Precomputation> plan_lrem(Context& cx, PrecomputationInputs& inp
     const auto count = cx.args.next<std::int64_t>();
     const Bytes value = cx.args.next<Bytes>();
     if (!cx.args.done()) return nullptr;
-    const std::size_t most = std::min<std::size_t>(count == 0 ? Search::kAll : magnitude_of(count), kMaxErasedByIndex + 1);
+    const std::size_t most =
+        std::min<std::size_t>(count == 0 ? Search::kAll : magnitude_of(count), kMaxErasedByIndex + 1);
     return LongSearch::plan(cx, entry, value, {.from_tail = count < 0, .most = most});
 }
 

@@ -89,7 +89,8 @@ std::unique_ptr<Precomputation> plan_multi_pop(Context& cx, PrecomputationInputs
     const Result<MultiPop> request = read_multi_pop(cx.args);
     if (!request) return nullptr;
     for (const Bytes key : request->keys) {
-        if (const Entry* const entry = inputs.read(Key{key})) return LongPop::plan(cx, entry, request->end, request->count);
+        if (const Entry* const entry = inputs.read(Key{key}))
+            return LongPop::plan(cx, entry, request->end, request->count);
     }
     return nullptr;
 }
