@@ -33,8 +33,12 @@ void add_memory(Rows& rows) {
                                   "the machine's memory and swap. 0 means no limit.")
                        .adjusted(derive));
     rows.push_back(yes_no("memory-overflow-file", memory_of<&Memory::uses_overflow_file>, {kPublic, kLocal, kLive},
-                          "If a running command would exceed memory-limit, keep the excess in a temporary file in dir. "
-                          "The file cannot be encrypted, so it is not used with encryption-key-file."));
+                          "If a running command would exceed memory-limit, keep the excess in a temporary file. "
+                          "keel cannot encrypt it, so with encryption-key-file it needs memory-overflow-dir."));
+    rows.push_back(string("memory-overflow-dir", memory_of<&Memory::overflow_directory>, {kPublic, kLocal, kAtStartup},
+                          "Absolute path of the directory for the overflow file, which holds plain data. With "
+                          "encryption-key-file, choose an encrypted volume. Empty means dir, and no file with "
+                          "encryption-key-file."));
     rows.push_back(memory_or_auto("maxmemory", memory_of<&Memory::wanted_max>, {kPublic, kLocal, Hook::tier},
                                   "Memory for data. When it is reached, keys are evicted or writes are refused, according "
                                   "to maxmemory-policy. auto derives it from memory-limit, and CONFIG GET then gives the "

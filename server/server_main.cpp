@@ -32,6 +32,7 @@
 #include "server/features.h"
 #include "server/http/metrics_port.h"
 #include "server/info/crash_state.h"
+#include "server/memory/overflow_watch.h"
 #include "server/metrics/cycle_clock.h"
 #include "server/net/listener.h"
 #include "server/otlp/exporter.h"
@@ -125,6 +126,7 @@ Status check_config(Config& config, ProcessFacts facts) {
     KEEL_TRY(server.rename_commands());
     KEEL_TRY(configure_access(server));
     KEEL_TRY(server.sentinel ? Status{} : server.file_encryption->prepare_keys());
+    KEEL_TRY(open_overflow_directory(server.settings.memory));
     if (!server.sentinel) warn_of_directory(server.settings);
     for (const std::string& note : config.notes()) log_warning("{}", note);
     for (const std::string& warning : setting_warnings(server)) log_warning("{}", warning);
@@ -163,6 +165,8 @@ int serve(Config& config, ProcessFacts facts) {
     if (const Status ready = server.sentinel ? Status{} : server.file_encryption->start(); !ready)
         return fail_logged(ready.error().text());
     if (const Status opened = configure_tier(server); !opened) return fail_logged(opened.error().text());
+    if (const Status opened = open_overflow_directory(settings.memory); !opened)
+        return fail_logged(opened.error().text());
     SettingHooks hooks{server};
     if (!server.sentinel) server.memory.guard.look();
     log_notice("Server initialized");

@@ -24,6 +24,7 @@
 #include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_settings.h"
+#include "server/memory/overflow_watch.h"
 #include "server/namespaces/namespace_settings.h"
 #include "server/process/start_checks.h"
 #include "server/replication/group_settings.h"
@@ -167,6 +168,8 @@ std::vector<std::string> setting_warnings(const Server& server) {
     std::vector<std::string> warnings;
     add_consistency_warnings(server, warnings);
     add_user_limit_warnings(server, warnings);
+    if (auto warning = overflow_warning(server.settings.memory, server.settings.process))
+        warnings.push_back(*std::move(warning));
     if (ArrayPart::any() && !array::is_supported_by(server.settings.snapshot.compatible_with)) {
         warnings.emplace_back(
             "The data set has arrays, so snapshots will fail with this value of 'rdb-compatible-with'. Delete the "

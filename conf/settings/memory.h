@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 namespace keel {
 
@@ -55,6 +56,7 @@ struct Memory {
     std::uint64_t available_bytes = 0;  // the cgroup's limit, or the machine's memory and swap; 0: unknown
     std::uint64_t ceiling_bytes = 0;    // the data that fits into the limit, while memory is short; otherwise 0
     bool uses_overflow_file = true;
+    std::string overflow_directory;  // empty: `dir`
 
     EvictionPolicy policy = EvictionPolicy::noeviction;
     std::int32_t samples = 5;

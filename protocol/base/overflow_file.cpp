@@ -7,8 +7,10 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <cerrno>
+#include <climits>
 #include <cstdlib>
 #include <memory>
 #include <mutex>
@@ -56,6 +58,7 @@ constinit struct {
     bool is_forking = false;
     bool is_child = false;  // which does not know the ranges that it has inherited
 } g_file;
+constinit std::array<char, PATH_MAX> g_directory{'.'};
 
 void* pointer_to(std::uintptr_t address) {
     return reinterpret_cast<void*>(address);  // NOLINT(performance-no-int-to-ptr)
@@ -81,7 +84,10 @@ void close_file_if_unused() {
 
 // These return an errno, or 0.
 int open_file() {
-    auto name = std::to_array("temp-overflow-XXXXXX");
+    constexpr std::string_view kName = "/temp-overflow-XXXXXX";
+    static constinit std::array<char, PATH_MAX + kName.size()> name{};
+    char* const end = std::ranges::copy(std::string_view{g_directory.data()}, name.data()).out;
+    *std::ranges::copy(kName, end).out = '\0';
     g_file.descriptor = ::mkostemp(name.data(), O_CLOEXEC);
     if (g_file.descriptor < 0) return errno;
     ::unlink(name.data());
@@ -288,6 +294,19 @@ void watch_thread() {
     hooks.install_for_thread();
 #endif
 }
+
+int set_directory(std::string_view path) noexcept {
+    if (path.size() >= g_directory.size()) return ENAMETOOLONG;
+    const std::lock_guard lock{g_lock};
+    g_directory[path.copy(g_directory.data(), path.size())] = '\0';
+    if (g_file.descriptor >= 0) return 0;
+    int error = open_file();
+    if (error == 0) error = reserve(1);
+    close_file_if_unused();
+    return error;
+}
+
+bool is_available() noexcept { return g_max_taken_bytes != kNoLimit && g_last_error == 0; }
 
 void set_room([[maybe_unused]] std::optional<std::int64_t> bytes) noexcept {
 #if defined(KEEL_JEMALLOC)

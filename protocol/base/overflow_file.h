@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
 // The last resort of `memory-limit`. When the allocator needs pages that no longer fit, they are mapped from an unlinked
-// file in the current directory. The kernel can write such pages out, so a command whose need was underestimated runs
-// slowly, instead of getting the process killed.
+// file. The kernel can write such pages out, so a command whose need was underestimated runs slowly,
+// instead of getting the process killed.
 //
 // Invariants:
 //   1. Only unused pages are given to the file, so no thread can lose a write.
@@ -16,14 +16,21 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string_view>
 
 namespace keel::overflow {
 
 // Makes the calling thread's allocations overflow. register_thread_memory() calls it.
 void watch_thread();
 
+// Later files are created there instead of the current directory. Returns an errno if it cannot hold one, or else 0.
+[[nodiscard]] int set_directory(std::string_view path) noexcept;
+
 // How much more memory the allocator may take before it uses the file. Negative: the excess. Without a value, no limit.
 void set_room(std::optional<std::int64_t> bytes) noexcept;
+
+// Whether an allocation beyond that room can be expected to get pages of the file.
+[[nodiscard]] bool is_available() noexcept;
 
 struct Figures {
     std::uint64_t bytes = 0;         // in the file, and not in the process' anonymous memory

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/memory/overflow_watch.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <utility>
 
@@ -10,13 +13,39 @@
 
 namespace keel {
 
+namespace {
+
+bool lacks_private_directory(const Memory& memory, const Process& process) {
+    return !process.encryption_key_file.empty() && memory.overflow_directory.empty();
+}
+
+}  // namespace
+
+Status open_overflow_directory(const Memory& memory) {
+    const std::string& path = memory.overflow_directory;
+    if (path.empty()) return {};
+    if (!path.starts_with('/')) return Error{"memory-overflow-dir must be an absolute path"};
+    const int error = overflow::set_directory(path);
+    if (error == 0 || error == ENOSPC) return {};  // a full disk must not prevent a restart
+    return Error{fmt::format("memory-overflow-dir must be a writable directory on a disk, but {} is not: {}", path,
+                             std::strerror(error))};
+}
+
+std::optional<std::string> overflow_warning(const Memory& memory, const Process& process) {
+    if (memory.limit_bytes == 0 || !memory.uses_overflow_file || !lacks_private_directory(memory, process))
+        return std::nullopt;
+    return "With encryption-key-file there is no overflow file, so a command that exceeds memory-limit can get the "
+           "server killed. Set memory-overflow-dir to a directory on an encrypted volume, or accept that risk with "
+           "memory-overflow-file no";
+}
+
 OverflowWatch::~OverflowWatch() { overflow::set_room(std::nullopt); }
 
 // The line lies above the reserve of transactions. The rest is page cache, for the program's code and the file itself.
 void OverflowWatch::note_footprint(std::uint64_t footprint_bytes, std::uint64_t margin_bytes) const {
     constexpr std::uint64_t kCodeBytes = std::uint64_t{4} << 20;
     const std::uint64_t limit = std::min<std::uint64_t>(memory_.limit_bytes, INT64_MAX / 2);
-    if (limit == 0 || !memory_.uses_overflow_file || !process_.encryption_key_file.empty())
+    if (limit == 0 || !memory_.uses_overflow_file || lacks_private_directory(memory_, process_))
         return overflow::set_room(std::nullopt);
     // After the limit was lowered, the kernel evidently does not enforce it. Eviction and compaction need new pages.
     if (footprint_bytes > limit && footprint_bytes < memory_.available_bytes)
@@ -35,8 +64,8 @@ void OverflowWatch::cron(std::int64_t now_us) {
     overflow::log_use(figures.total_bytes - std::exchange(logged_bytes_, figures.total_bytes));
     if (std::exchange(logged_error_, figures.last_error) == figures.last_error || figures.last_error == 0) return;
     log_warning(
-        "Memory ran out within a command, and dir cannot hold an overflow file: {}. The kernel may kill the server",
-        std::strerror(figures.last_error));
+        "Memory ran out within a command, and {} cannot hold an overflow file: {}. The kernel may kill the server",
+        memory_.overflow_directory.empty() ? "dir" : "memory-overflow-dir", std::strerror(figures.last_error));
 }
 
 }  // namespace keel

@@ -5,11 +5,19 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 
 #include "conf/settings/memory.h"
 #include "conf/settings/process.h"
+#include "protocol/base/result.h"
 
 namespace keel {
+
+// At startup. Fails if `memory-overflow-dir` can never hold the file.
+[[nodiscard]] Status open_overflow_directory(const Memory& memory);
+// For settings that turn the file off as a side effect.
+[[nodiscard]] std::optional<std::string> overflow_warning(const Memory& memory, const Process& process);
 
 class OverflowWatch {
   public:

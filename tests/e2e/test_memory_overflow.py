@@ -12,7 +12,7 @@ import pytest
 
 import aof
 from full_cache import CONFIG, LIMIT, MB, connect, fill_cache, number
-from keel import info_of, keel_only, plain_only, wait_for
+from keel import BINARY, hang_timeout, info_of, keel_only, plain_only, wait_for
 from resp import Closed
 from slicing import finish_snapshot
 from surroundings import MemoryLimit, SmallDisk
@@ -130,6 +130,28 @@ def test_without_a_file_the_excess_stays_in_memory(start, tmp_path, reason):
         assert number(c, "memory", "memory_overflows") == 0 and anonymous_bytes(server) > 64 * MB
     if reason == "tmpfs":
         server.wait_log("dir cannot hold an overflow file")
+    assert ("Set memory-overflow-dir" in server.log()) == (reason == "encryption")
+
+
+def test_with_encryption_the_file_is_only_in_the_directory_that_was_chosen(start, tmp_path):
+    keys, volume = tmp_path / "keys", tmp_path / "encrypted volume"
+    keys.touch(0o600)
+    keys.write_text(secrets.token_hex(32))
+    volume.mkdir()
+    server = started(start, {**SMALL, "encryption-key-file": keys, "memory-overflow-dir": f'"{volume}"'})
+    with connect(server) as c:
+        populate(c)
+        assert anonymous_bytes(server) < 64 * MB and in_file(c) > 20 * MB
+    mappings = [line for line in pathlib.Path(f"/proc/{server.pid}/maps").read_text().splitlines() if "temp-overflow" in line]
+    assert mappings and all(f"{volume}/temp-overflow" in line for line in mappings) and not os.listdir(volume)
+    assert "Set memory-overflow-dir" not in server.log()
+
+
+@pytest.mark.parametrize("path", ["relative", "/missing/directory", "/dev/null"])
+def test_a_directory_that_cannot_hold_the_file_stops_the_start(tmp_path, path):
+    done = subprocess.run([BINARY, "--port", "0", "--unixsocket", "socket", "--memory-overflow-dir", path], cwd=tmp_path,
+                          capture_output=True, text=True, timeout=hang_timeout(20))
+    assert done.returncode == 1 and "memory-overflow-dir must be" in done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("has_file", ["yes", "no"])
