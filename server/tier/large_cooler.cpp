@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "protocol/base/memory_use.h"
+#include "protocol/base/overflow_file.h"
 
 namespace keel::tier {
 
@@ -43,6 +44,7 @@ void LargeCooler::step() {
 }
 
 // The blob can be as large as the image. Most shortages are brief, so all jobs together wait for a second.
+// If the data itself causes the shortage, only cooling can end it. One job at a time then uses the overflow file.
 bool LargeCooler::has_room_for(Job& job) {
     constexpr std::int64_t kMaxWaitUs = 1'000'000;
     const std::size_t bytes = job.pinned_value().type == Type::string ? job.bytes : job.image->pieces.copied_bytes();
@@ -50,7 +52,9 @@ bool LargeCooler::has_room_for(Job& job) {
     const std::int64_t now_us = shared_.clock.steady_us();
     if (short_since_us_ == 0) short_since_us_ = now_us;
     return_freed_pages();
-    if (now_us - short_since_us_ > kMaxWaitUs) give_up(job);
+    if (now_us - short_since_us_ <= kMaxWaitUs) return false;
+    if (is_over_limit_() && overflow::is_available()) return &job == &jobs_.front();
+    give_up(job);
     return false;
 }
 
