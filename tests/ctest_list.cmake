@@ -329,7 +329,7 @@ add_sim(sim.sites.unknown_author $<TARGET_FILE:keel_sites_sim> --from 1784 --see
 list(APPEND sim_tests sim.sites sim.sites.unknown_author)
 foreach(rule hybrid-clock durable relay restarts stable-journal stable-history stamp-order late-clear wrapping lasting-ttl
              creation-ttl expiry-record expiry-wait expiry-place current-report merge-expiry own-join repeated-forget
-             unsent-list)
+             unsent-list all-answers)
   add_sim(sim.sites.without.${rule} $<TARGET_FILE:keel_sites_sim> --seeds 5000 --without ${rule})
   list(APPEND sim_tests sim.sites.without.${rule})
 endforeach()
@@ -689,6 +689,7 @@ if(long)
   add_chaos(chaos.kubernetes.controls test_kubernetes.py::test_control chaos 1 1200)
   add_chaos(chaos.upgrade test_seeds.py::test_upgrade chaos ${parallel_slots} 3600)
   add_chaos(chaos.upgrade.previous test_seeds.py::test_upgrade_from_the_previous_release chaos ${parallel_slots} 3600)
+  add_chaos(chaos.upgrade.sites test_sites.py::test_upgrade chaos ${parallel_slots} 3600)
   add_chaos(chaos.upgrade.voters test_seeds.py::test_upgrade_of_voters_with_acl_users chaos ${parallel_slots} 3600)
   add_chaos(chaos.soak test_soak.py::test_long chaos ${parallel_slots} 3600)
   add_chaos(chaos.soak.controls test_soak.py::test_controls chaos 1 1200)

@@ -27,8 +27,9 @@ struct SharedKeys {
         return std::ranges::any_of(prefixes, [key](const std::string& prefix) { return key.starts_with(prefix); });
     }
 
-    std::vector<std::string> prefixes;  // set by Keyspace::share_prefixes()
-    DatasetPart* state = nullptr;       // null in programs other than the server
+    std::vector<std::string> prefixes;    // set by Keyspace::share_prefixes()
+    std::vector<std::string> proposed{};  // prefixes that may become shared, and must not get a key before
+    DatasetPart* state = nullptr;         // null in programs other than the server
 };
 
 // The arguments of the command SITE APPLY for a part. None exceeds the lowest proto-max-bulk-len.

@@ -1,63 +1,115 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "replication/sites/cell_history.h"
 
+#include <absl/container/btree_set.h>
+
+#include <utility>
+
+#include "datatypes/encodings/table.h"
+
 namespace keel::sites {
 
-std::size_t CellHistory::Node::memory_bytes() const {
-    constexpr std::size_t kIndexBytes = 48;  // in the table and in the tree
-    return sizeof(Node) + kIndexBytes + name.size() + cell.increments.memory_bytes();
-}
+struct CellHistory::Index {
+    Table<Node> by_name;  // owns the nodes
+    absl::btree_set<std::pair<Stamp, Node*>> by_first;
+};
+
+CellHistory::CellHistory() = default;
 
 CellHistory::~CellHistory() {
-    by_name_.drain([](Node* node) { delete node; });
+    if (index_) index_->by_name.drain([](Node* node) { delete node; });
+}
+
+std::size_t CellHistory::size() const { return index_ ? index_->by_name.size() : list_.size(); }
+
+std::size_t CellHistory::memory_of(const Node& node) const {
+    constexpr std::size_t kIndexBytes = 48;  // in the table and in the tree
+    return sizeof(Node) + (index_ ? kIndexBytes : 0) + node.name.size() + node.cell.increments.memory_bytes();
 }
 
 void CellHistory::update(Bytes name, absl::FunctionRef<void(Cell&)> modify) {
+    constexpr std::size_t kMaxListed = 8;
+    auto* node = std::ranges::find(list_, name, &Node::name);
+    if (node == list_.end() && list_.size() == kMaxListed) build_index();
+    if (index_) return update_indexed(name, modify);
+    if (node == list_.end())
+        node = &list_.emplace_back(Node{std::string{name}});
+    else
+        memory_bytes_ -= memory_of(*node);
+    modify(node->cell);
+    KEEL_CHECK(node->cell.first().is_set());
+    memory_bytes_ += memory_of(*node);
+}
+
+void CellHistory::build_index() {
+    auto listed = std::exchange(list_, {});
+    list_.shrink_to_fit();
+    index_ = std::make_unique<Index>();
+    memory_bytes_ = sizeof(CellHistory) + sizeof(Index);
+    for (Node& node : listed) update_indexed(node.name, [&node](Cell& cell) { cell = std::move(node.cell); });
+}
+
+void CellHistory::update_indexed(Bytes name, absl::FunctionRef<void(Cell&)> modify) {
     const std::uint64_t hash = hash_bytes(name);
-    Node* node = by_name_.find(name, hash);
+    Node* node = index_->by_name.find(name, hash);
     if (node == nullptr) {
         node = new Node{std::string{name}};
-        by_name_.insert(node, hash);
+        index_->by_name.insert(node, hash);
     } else {
-        memory_bytes_ -= node->memory_bytes();
+        memory_bytes_ -= memory_of(*node);
     }
     const Stamp before = node->cell.first();
     modify(node->cell);
-    memory_bytes_ += node->memory_bytes();
+    memory_bytes_ += memory_of(*node);
     const Stamp after = node->cell.first();
     KEEL_CHECK(after.is_set());
     if (after == before) return;
-    if (before.is_set()) by_first_.erase(std::pair{before, node});
-    by_first_.insert(by_first_.end(), std::pair{after, node});
+    if (before.is_set()) index_->by_first.erase(std::pair{before, node});
+    index_->by_first.insert(index_->by_first.end(), std::pair{after, node});
+}
+
+CellHistory::Node* CellHistory::oldest() {
+    if (size() == 0) return nullptr;
+    if (index_) return index_->by_first.begin()->second;
+    return std::ranges::min_element(list_, {}, [](const Node& node) { return node.cell.first(); });
 }
 
 std::size_t CellHistory::drop_through(const Stamp& stamp, std::size_t max_cells, Visitor visit) {
     std::size_t count = 0;
-    for (; count < max_cells && !by_first_.empty() && by_first_.begin()->first <= stamp; ++count) {
-        Node* const node = by_first_.begin()->second;
-        by_first_.erase(by_first_.begin());
-        memory_bytes_ -= node->memory_bytes();
+    for (; count < max_cells; ++count) {
+        Node* const node = oldest();
+        if (node == nullptr || node->cell.first() > stamp) break;
+        if (index_) index_->by_first.erase(index_->by_first.begin());
+        memory_bytes_ -= memory_of(*node);
         node->cell.put = {};
         node->cell.increments.drop_through(stamp);
         visit(node->name, node->cell);
-        if (node->cell.increments.empty()) {
-            by_name_.erase_item(node, hash_bytes(node->name));
+        if (!node->cell.increments.empty()) {
+            if (index_) index_->by_first.emplace(node->cell.first(), node);
+            memory_bytes_ += memory_of(*node);
+        } else if (index_) {
+            index_->by_name.erase_item(node, hash_bytes(node->name));
             delete node;
         } else {
-            by_first_.emplace(node->cell.first(), node);
-            memory_bytes_ += node->memory_bytes();
+            list_.erase(node);
         }
     }
     return count;
 }
 
 const CellHistory::Cell* CellHistory::find(Bytes name) const {
-    const Node* const node = by_name_.find(name, hash_bytes(name));
-    return node == nullptr ? nullptr : &node->cell;
+    if (index_) {
+        const Node* const node = index_->by_name.find(name, hash_bytes(name));
+        return node == nullptr ? nullptr : &node->cell;
+    }
+    const Node* const node = std::ranges::find(list_, name, &Node::name);
+    return node == list_.end() ? nullptr : &node->cell;
 }
 
 void CellHistory::each(Visitor visit) const {
-    for (const auto& [first, node] : by_first_) visit(node->name, node->cell);
+    for (const Node& node : list_) visit(node.name, node.cell);
+    if (!index_) return;
+    for (const auto& [first, node] : index_->by_first) visit(node->name, node->cell);
 }
 
 }  // namespace keel::sites

@@ -30,6 +30,24 @@ Member read_member(WireReader& in) {
     return member;
 }
 
+Proposal read_proposal(WireReader& in) {
+    Proposal proposal{in.stamp(), std::string{in.text()}};
+    for (std::size_t left = in.count(); left > 0; --left) proposal.agreed.push_back(in.fixed<SiteId>());
+    return proposal;
+}
+
+// Nothing if there are none, so that version 0.2.0 can read the group.
+void write_proposals(WireWriter& writer, const std::vector<Proposal>& proposals) {
+    if (proposals.empty()) return;
+    writer.varint(proposals.size());
+    for (const Proposal& proposal : proposals) {
+        writer.stamp(proposal.stamp);
+        writer.text(proposal.prefix);
+        writer.varint(proposal.agreed.size());
+        for (const SiteId site : proposal.agreed) writer.fixed(site);
+    }
+}
+
 }  // namespace
 
 Error lost_writes(const Member& member) {
@@ -57,6 +75,10 @@ Result<Group> Group::decode(Bytes bytes) {
     }
     group.restarts_ = read_restarts(in);
     for (const Restart& restart : group.restarts_) in.require(group.has(restart.stamp));
+    if (!in.rest().empty()) {
+        for (std::size_t left = in.count(); left > 0; --left) group.proposals_.push_back(read_proposal(in));
+        in.require(!group.proposals_.empty());
+    }
     if (!in.is_complete() || group.prefixes_.empty() || group.find(self) == nullptr || !group.self().is_active() ||
         group.self().frontier > group.frontier())
         return Error{"the list of sites is corrupt"};
@@ -80,6 +102,18 @@ void Group::encode(std::string& out, SiteId self) const {
         for (const SiteId site : member.forgotten) writer.fixed(site);
     }
     write_restarts(writer, restarts_);
+    write_proposals(writer, proposals_);
+}
+
+bool Group::shares(Bytes key) const {
+    return std::ranges::any_of(prefixes_, [key](const std::string& prefix) { return key.starts_with(prefix); });
+}
+
+const Member* Group::awaited_by(const Proposal& proposal) const {
+    const auto found = std::ranges::find_if(members_, [&proposal](const Member& one) {
+        return one.state != Member::State::removed && !proposal.has_agreed(one.id);
+    });
+    return found == members_.end() ? nullptr : &*found;
 }
 
 const Member* Group::find(SiteId site) const {
@@ -155,6 +189,11 @@ bool Group::has_valid_body(const Record& record, const Member& author) const {
         const Time limit = &author == &self() ? frontier() : record.stamp.time;
         return in.is_complete() && announced >= author.frontier && announced <= limit;
     }
+    if (record.kind >= RecordKind::proposal) {
+        if (record.kind != RecordKind::proposal) in.require(has(in.stamp()));
+        if (record.kind != RecordKind::decision) in.text();
+        return in.is_complete();
+    }
     const auto site = in.fixed<SiteId>();
     if (record.kind == RecordKind::forget)
         return in.is_complete() && find(site) != nullptr && site != self().id && site != author.id &&
@@ -186,6 +225,9 @@ void Group::apply(const Record& record) {
                                 .frontier = author.frontier,
                                 .forgotten = author.forgotten});
             break;
+        case RecordKind::proposal: proposals_.push_back({record.stamp, std::string{in.text()}}); break;
+        case RecordKind::answer: apply_answer(author, in); break;
+        case RecordKind::decision: apply_decision(in.stamp()); break;
         case RecordKind::forget: {
             Member& target = member(author.forgotten.emplace_back(in.fixed<SiteId>()));
             target.state = std::max(target.state, Member::State::leaving);
@@ -196,6 +238,26 @@ void Group::apply(const Record& record) {
     KEEL_CHECK(stable_ >= before);  // invariant 2
     restarts_.erase(restarts_.begin(),
                     std::ranges::upper_bound(restarts_, Stamp::end_of(stable_), {}, &Restart::stamp));
+}
+
+void Group::apply_answer(const Member& author, WireReader& in) {
+    const auto proposal = std::ranges::find(proposals_, in.stamp(), &Proposal::stamp);
+    if (proposal == proposals_.end()) return;  // another site has objected
+    const Bytes objection = in.text();
+    if (objection.empty()) {
+        if (!proposal->has_agreed(author.id)) proposal->agreed.push_back(author.id);
+        return;
+    }
+    if (proposal->stamp.site == self().id)
+        objection_ = {proposal->stamp, fmt::format("at site '{}', {}", author.name, objection)};
+    proposals_.erase(proposal);
+}
+
+void Group::apply_decision(const Stamp& stamp) {
+    const auto proposal = std::ranges::find(proposals_, stamp, &Proposal::stamp);
+    if (proposal == proposals_.end()) return;  // another site has decided too
+    if (!shares(proposal->prefix)) prefixes_.push_back(std::move(proposal->prefix));
+    proposals_.erase(proposal);
 }
 
 void Group::remove_forgotten() {

@@ -11,6 +11,8 @@
 //   1. The records of a site form a hash chain, so a site that has lost some cannot continue unnoticed.
 //   2. Neither the frontier nor the stable time decreases.
 //   3. All leaving sites are removed together, because each can still relay the records of the others.
+//   4. A proposed prefix becomes shared by the decision of any site that has the agreement of all. That record precedes
+//      each write to the prefix. The answers alone would not do, because sites can complete a removal at different points.
 #pragma once
 
 #include <string>
@@ -22,6 +24,7 @@
 namespace keel::sites {
 
 inline constexpr std::size_t kMaxSites = 8;
+inline constexpr std::size_t kMaxPrefixes = 64;
 
 struct Member {
     enum class State : std::uint8_t { active, leaving, removed };
@@ -39,6 +42,20 @@ struct Member {
     [[nodiscard]] bool has_forgotten(SiteId site) const { return std::ranges::count(forgotten, site) != 0; }
 };
 
+// A prefix that is about to be shared. A site agrees if it has no such keys, and lets no client create one meanwhile.
+struct Proposal {
+    Stamp stamp{};
+    std::string prefix{};
+    std::vector<SiteId> agreed{};
+
+    [[nodiscard]] bool has_agreed(SiteId site) const { return std::ranges::contains(agreed, site); }
+};
+
+struct Objection {
+    Stamp proposal{};
+    std::string text{};
+};
+
 // The cause of a stopped link, with the remedy.
 [[nodiscard]] Error lost_writes(const Member& member);
 
@@ -52,6 +69,13 @@ class Group {
 
     [[nodiscard]] SiteId id() const { return members_.front().id; }
     [[nodiscard]] const std::vector<std::string>& prefixes() const { return prefixes_; }
+    // Whether that key is shared, or all keys with that prefix are.
+    [[nodiscard]] bool shares(Bytes key) const;
+    [[nodiscard]] const std::vector<Proposal>& proposals() const { return proposals_; }
+    // A site whose answer is missing; null if there is none.
+    [[nodiscard]] const Member* awaited_by(const Proposal& proposal) const;
+    // The last one that has ended a proposal of this site. It is not saved.
+    [[nodiscard]] const Objection& objection() const { return objection_; }
     [[nodiscard]] const std::vector<Member>& members() const { return members_; }
     [[nodiscard]] const Member& self() const { return members_[self_]; }
     [[nodiscard]] const Member* find(SiteId site) const;
@@ -79,8 +103,12 @@ class Group {
     [[nodiscard]] Time least(Time Member::*field) const;
     [[nodiscard]] bool has_valid_body(const Record& record, const Member& author) const;
     void remove_forgotten();
+    void apply_answer(const Member& author, WireReader& in);
+    void apply_decision(const Stamp& stamp);
 
     std::vector<std::string> prefixes_;
+    std::vector<Proposal> proposals_;
+    Objection objection_;
     std::vector<Member> members_;
     Restarts restarts_;
     std::size_t self_ = 0;

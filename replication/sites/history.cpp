@@ -84,6 +84,18 @@ void History::KeyTraits::prefetch(const Key* item) {
     keel::prefetch(item + 1);
 }
 
+void History::Batch::add(const Stamp& stamp, const Change& change) {
+    keys_[count_] = change.key;
+    changes_[count_] = {stamp, change};
+    if (++count_ == kChanges) flush();
+}
+
+void History::Batch::flush() {
+    history_.prefetch(std::span{keys_}.first(count_));
+    for (const auto& [stamp, change] : std::span{changes_}.first(std::exchange(count_, 0)))
+        history_.merge(stamp, change, nullptr);
+}
+
 History::History() = default;
 
 History::~History() {

@@ -14,6 +14,7 @@
 //   4. While the floor is after the stable time, the history has every cell of the key.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -46,6 +47,27 @@ class History {
     struct MissedTtl {
         Stamp write;
         Stamp ttl;
+    };
+
+    // Merges changes without Data, several at a time, which overlaps their cache misses. Their bytes must outlive it.
+    class Batch {
+      public:
+        explicit Batch(History& history) : history_(history) {}
+        ~Batch() { flush(); }
+        Batch(const Batch&) = delete;
+        Batch& operator=(const Batch&) = delete;
+
+        void add(const Stamp& stamp, const Change& change);
+
+      private:
+        static constexpr std::size_t kChanges = 32;
+
+        void flush();
+
+        History& history_;
+        std::array<std::pair<Stamp, Change>, kChanges> changes_;
+        std::array<Bytes, kChanges> keys_;
+        std::size_t count_ = 0;
     };
 
     History();

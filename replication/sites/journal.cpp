@@ -24,6 +24,12 @@ void Journal::close_chunk() {
     open_.reset();
 }
 
+void Journal::keep_frame(std::uint64_t position, Bytes frame) {
+    close_chunk();
+    if (!chunks_.empty() && chunks_.back().begin == position)
+        chunks_.back().frame = std::make_shared<std::string>(frame);
+}
+
 bool Journal::can_trim(Time stable) const {
     const auto is_stable = [stable](const Stamp& stamp) { return stamp.time <= stable; };
     return !chunks_.empty() && std::ranges::all_of(chunks_.front().last.stamps(), is_stable);
@@ -46,6 +52,7 @@ void Journal::set_spilled(std::uint64_t position, std::shared_ptr<const SpilledC
     KEEL_CHECK(chunk != chunks_.end() && chunk->begin == position && !is_open(*chunk));
     if (chunk->bytes != nullptr) memory_bytes_ -= chunk->bytes->size();
     chunk->bytes.reset();
+    chunk->frame.reset();
     chunk->spilled = std::move(spilled);
 }
 

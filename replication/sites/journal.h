@@ -34,6 +34,7 @@ struct Chunk {
     std::uint64_t end = 0;
     VersionVector last{};  // of its records
     ChunkBytes bytes{};    // null once it is spilled
+    ChunkBytes frame{};    // `bytes` compressed, if they were loaded in that form
     std::shared_ptr<const SpilledChunk> spilled{};
 };
 
@@ -47,6 +48,8 @@ class Journal {
     void trim();
     // Ends the open chunk, so that it can be dropped independently of later records.
     void close_chunk();
+    // Also closes it. `frame` has the records from `position` on, and is kept if they are exactly that chunk.
+    void keep_frame(std::uint64_t position, Bytes frame);
 
     [[nodiscard]] std::uint64_t begin() const { return chunks_.empty() ? end_ : chunks_.front().begin; }
     [[nodiscard]] std::uint64_t end() const { return end_; }

@@ -70,10 +70,6 @@ Status check_author(const Group& group, const Stamp& stamp, Bytes sender_name) {
                     sender_name)};
 }
 
-bool is_shared(const Group& group, Bytes key) {
-    return std::ranges::any_of(group.prefixes(), [key](const std::string& prefix) { return key.starts_with(prefix); });
-}
-
 }  // namespace
 
 Greeting Greeting::of(const Site& site, VersionVector vector) {
@@ -239,7 +235,7 @@ Result<Receiver::Step> Receiver::step(Site& site, Data& data, const Limits& limi
         KEEL_TRY(check_skew(group, record.stamp, limits));
         bool is_prepared = true;
         for (ChangeReader reader{record}; const Change* const change = reader.next();) {
-            if (!is_shared(group, change->key)) return kInvalidRecord;
+            if (!group.shares(change->key)) return kInvalidRecord;
             is_prepared = prepare(record, *change) && is_prepared;
         }
         if (!is_prepared) return Step::waits;

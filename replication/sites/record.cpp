@@ -33,7 +33,7 @@ bool is_possible(const Change& change, const Stamp& stamp, Time frontier) {
 Result<Record> Record::take(Bytes& input) {
     WireReader in{input};
     Record record{in.stamp(), in.fixed<std::uint32_t>(), static_cast<RecordKind>(in.byte()), in.text()};
-    if (!in.is_valid() || record.kind > RecordKind::restart) return kInvalidRecord;
+    if (!in.is_valid() || record.kind > RecordKind::decision) return kInvalidRecord;
     record.bytes = input.substr(0, input.size() - in.rest().size());
     input = in.rest();
     return record;

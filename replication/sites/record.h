@@ -8,6 +8,9 @@
 //     join        | site u32 | name text |
 //     forget      | site u32 |
 //     restart     | wall clock in ms u64 |
+//     proposal    | prefix text |
+//     answer      | stamp of the proposal | objection text, or an empty one |
+//     decision    | stamp of the proposal |
 //     changes     | change | change | ... |
 //     change      | flags u8 | [key text] | [expiry varint] | replaced varint | [cell text] | value, delta or place |
 //
@@ -22,7 +25,7 @@
 
 namespace keel::sites {
 
-enum class RecordKind : std::uint8_t { changes, heartbeat, join, forget, restart };
+enum class RecordKind : std::uint8_t { changes, heartbeat, join, forget, restart, proposal, answer, decision };
 enum class CellType : std::uint8_t { string, hash, set, zset };
 enum class Op : std::uint8_t {
     put,

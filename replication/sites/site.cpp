@@ -18,14 +18,17 @@ bool Site::has_recent_changes() const { return last_change_ + 1000 * kTimePerMs 
 
 // ---- Records of this site
 
+void Site::note_restart(UnixMs now_ms, UnixMs wall_ms) {
+    if (!std::exchange(needs_restart_record_, false)) return;
+    std::string body;
+    WireWriter{body}.fixed(static_cast<std::uint64_t>(wall_ms));
+    open_stamp(now_ms);
+    write_record(RecordKind::restart, body);
+}
+
 const Stamp& Site::open_stamp(UnixMs now_ms) {
     KEEL_CHECK(!is_joining_);
-    if (std::exchange(needs_restart_record_, false)) {
-        std::string body;  // distinguishes two restarts from one state, whose stamps can be equal
-        WireWriter{body}.fixed(static_cast<std::uint64_t>(now_ms));
-        open_stamp(now_ms);
-        write_record(RecordKind::restart, body);
-    }
+    note_restart(now_ms, now_ms);
     if (!open_.is_set()) open_ = {std::max(time_of(now_ms), group_.newest()) + 1, group_.self().id};  // invariant 1
     return open_;
 }
@@ -97,6 +100,8 @@ Status Site::admit(SiteId site, Bytes name, UnixMs now_ms) {
         return Error{"the name or the id of the new site cannot be used"};
     if (std::cmp_greater_equal(std::ranges::count_if(group_.members(), &Member::is_active), kMaxSites))
         return Error{fmt::format("a group has at most {} sites", kMaxSites)};
+    // So each site that a decision concerns has joined before the answer of its sponsor.
+    if (!group_.proposals().empty()) return Error{"the group is adding a prefix. Try again when SITE SHARE has ended"};
     constexpr std::size_t kMaxJoins = 2048;  // removed sites stay in the list, whose length the format limits
     if (group_.members().size() >= kMaxJoins)
         return Error{fmt::format("the group has had {} sites. Run SITE LEAVE, and create a new group", kMaxJoins)};
@@ -122,6 +127,41 @@ void Site::write_forget(SiteId site, UnixMs now_ms) {
     WireWriter{body}.fixed(site);
     open_stamp(now_ms);
     write_record(RecordKind::forget, body);
+}
+
+Result<Stamp> Site::propose(Bytes prefix, UnixMs now_ms) {
+    if (group_.prefixes().size() + group_.proposals().size() >= kMaxPrefixes)
+        return Error{fmt::format("a group has at most {} prefixes", kMaxPrefixes)};
+    std::string body;
+    WireWriter{body}.text(prefix);
+    const Stamp stamp = open_stamp(now_ms);
+    write_record(RecordKind::proposal, body);
+    return stamp;
+}
+
+const Proposal* Site::open_proposal() const {
+    const auto is_open = [this](const Proposal& one) {
+        return !one.has_agreed(group_.self().id) || group_.awaited_by(one) == nullptr;
+    };
+    const auto found = std::ranges::find_if(group_.proposals(), is_open);
+    return found == group_.proposals().end() ? nullptr : &*found;
+}
+
+void Site::answer(Stamp proposal, Bytes objection, UnixMs now_ms) {
+    std::string body;
+    WireWriter writer{body};
+    writer.stamp(proposal);
+    writer.text(objection);
+    open_stamp(now_ms);
+    write_record(RecordKind::answer, body);
+}
+
+void Site::decide(const Proposal& proposal, UnixMs now_ms) {
+    KEEL_CHECK(group_.awaited_by(proposal) == nullptr);
+    std::string body;
+    WireWriter{body}.stamp(proposal.stamp);
+    open_stamp(now_ms);
+    write_record(RecordKind::decision, body);
 }
 
 // ---- All records
@@ -246,30 +286,44 @@ Result<std::unique_ptr<Site>> Site::load(std::unique_ptr<Site>& site, Bytes byte
     if (site == nullptr) return Error{"a record of a site precedes the list of sites"};
     site->needs_restart_record_ = true;
     if (part.kind == PartKind::joined) site->is_joining_ = false;
-    const bool is_compressed = part.kind == PartKind::compressed;
-    KEEL_TRY(const std::string expanded, is_compressed ? decompress(part.content) : Result{std::string{}});
-    KEEL_TRY(site->load_records(is_compressed ? expanded : part.content, part.kind == PartKind::records));
+    KEEL_TRY(part.kind == PartKind::records      ? site->load_new_records(part.content)
+             : part.kind == PartKind::compressed ? site->load_compressed_records(part.content)
+                                                 : site->load_saved_records(part.content));
     return std::unique_ptr<Site>{};
 }
 
-Status Site::check_saved(const Record& record) {
-    const bool is_valid = group_.has(record.stamp) && !journaled_.covers(record.stamp) && record.has_valid_changes();
-    return is_valid ? Status{} : Status{kInvalidRecord};
-}
-
-Status Site::load_records(Bytes records, bool are_new) {
+Status Site::load_new_records(Bytes records) {
     while (!records.empty()) {
         KEEL_TRY(const Record record, Record::take(records));
-        KEEL_TRY(are_new ? group_.check(record) : check_saved(record));
-        // A later change of the same key may have been dropped already, so the history must not have it either.
-        if (!are_new && record.stamp.time <= group_.stable()) continue;
+        KEEL_TRY(group_.check(record));
         for (ChangeReader reader{record}; const Change* const change = reader.next();)
             history_.merge(record.stamp, *change, nullptr);
-        if (are_new)
-            append(record);
-        else
-            add_to_journal(record);
+        append(record);
     }
+    return {};
+}
+
+Status Site::load_saved_records(Bytes records) {
+    History::Batch batch{history_};
+    while (!records.empty()) {
+        KEEL_TRY(const Record record, Record::take(records));
+        if (!group_.has(record.stamp) || journaled_.covers(record.stamp) || !record.has_valid_changes())
+            return kInvalidRecord;
+        // A later change of the same key may have been dropped already, so the history must not have it either.
+        if (record.stamp.time <= group_.stable()) continue;
+        for (ChangeReader reader{record}; const Change* const change = reader.next();) batch.add(record.stamp, *change);
+        add_to_journal(record);
+    }
+    return {};
+}
+
+// The chunk is about to be spilled again, and compressing it would take longer than loading it.
+Status Site::load_compressed_records(Bytes frame) {
+    KEEL_TRY(const std::string records, decompress(frame));
+    journal_.close_chunk();
+    const std::uint64_t begin = journal_.end();
+    KEEL_TRY(load_saved_records(records));
+    if (journal_.end() - begin == records.size()) journal_.keep_frame(begin, frame);
     return {};
 }
 

@@ -60,11 +60,22 @@ class Site {
     // Ends the command or transaction.
     void commit();
 
+    // Writes the restart record, if the next record would be the first after loading. `wall_ms` distinguishes two
+    // restarts from one state, whose stamps can be equal.
+    void note_restart(UnixMs now_ms, UnixMs wall_ms);
     // Announces the frontier, and repeats the forget records of other sites.
     void heartbeat(UnixMs now_ms);
     // Adds a site, which then starts from a later state of this one. May be repeated until that site has written.
     Status admit(SiteId site, Bytes name, UnixMs now_ms);
     Status forget(Bytes name, UnixMs now_ms);
+    // Asks all sites, including this one, to share the prefix. Returns the stamp of the proposal.
+    Result<Stamp> propose(Bytes prefix, UnixMs now_ms);
+    // One that this site has to answer, or can decide; null if there is none.
+    [[nodiscard]] const Proposal* open_proposal() const;
+    // An empty objection agrees.
+    void answer(Stamp proposal, Bytes objection, UnixMs now_ms);
+    // Shares the prefix. All sites must have agreed.
+    void decide(const Proposal& proposal, UnixMs now_ms);
 
     // ---- Records of other sites
 
@@ -102,8 +113,9 @@ class Site {
     void add_to_journal(const Record& record);
     bool note_missed_ttl(const Change& change);
     void note_conflict(const Stamp& stamp, const Change& change, const History::Outcome& outcome);
-    Status load_records(Bytes records, bool are_new);
-    Status check_saved(const Record& record);
+    Status load_new_records(Bytes records);
+    Status load_saved_records(Bytes records);
+    Status load_compressed_records(Bytes frame);
 
     Group group_;
     History history_;

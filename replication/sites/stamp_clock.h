@@ -23,11 +23,11 @@ class StampClock {
     [[nodiscard]] bool follows(UnixMs wall_ms, std::int64_t max_jump_ms) const {
         return wall_ms <= expected_ms_ + max_jump_ms;
     }
-    // `confirmed_ms`: a time that the group has reached, or that all other sites report.
+    // `confirmed_ms`: a time that the group has reached, or that the other sites report.
     UnixMs advance(UnixMs wall_ms, std::int64_t steady_ms, std::int64_t max_jump_ms, UnixMs confirmed_ms) {
         expected_ms_ += steady_ms - std::exchange(steady_ms_, steady_ms);
-        if (wall_ms <= std::max(expected_ms_, confirmed_ms) + max_jump_ms)
-            expected_ms_ = std::max(expected_ms_, wall_ms);
+        const bool is_plausible = wall_ms <= std::max(expected_ms_, confirmed_ms) + max_jump_ms;
+        expected_ms_ = std::max(expected_ms_, is_plausible ? wall_ms : confirmed_ms);
         ignored_ms_ = std::max<std::int64_t>(wall_ms - expected_ms_, 0);
         return wall_ms - ignored_ms_;
     }

@@ -63,7 +63,8 @@ SiteReport site_report(const Server& server) {
     report.history_bytes = site->history().memory_bytes();
     report.full_in_s = service.seconds_until_full().value_or(-1);
     report.stable_age_ms = std::max<std::int64_t>(server.clock.wall_ms() - sites::ms_of(group.stable()), 0);
-    report.clock_jump_ms = service.site().ignored_jump_ms();
+    const sites::SiteClock& clock = service.site().clock();
+    report.clock_jump_ms = clock.is_checking() ? 0 : clock.ignored_ms();
     report.conflicts = site->conflicts().total();
     return report;
 }

@@ -13,7 +13,6 @@ namespace keel::sites {
 
 // SITE CREATE prefix [prefix ...]
 Status site_create(SiteService& service, Context& cx) {
-    constexpr std::size_t kMaxPrefixes = 64;
     LocalSite& site = service.site();
     KEEL_TRY(service.deps().own_writes.check(OwnWrite::site_group));
     KEEL_TRY(with_code("ERR ", site.check_settings()));

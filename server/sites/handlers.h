@@ -29,6 +29,10 @@ Status site_leave(SiteService& service, Context& cx);
 // join_command.cpp
 Status site_join(SiteService& service, Context& cx);
 
+// share_command.cpp
+Status site_share(SiteService& service, Context& cx);
+Status sitelink_release(SiteService& service, Context& cx);
+
 // sponsor_commands.cpp
 Status sitelink_group(SiteService& service, Context& cx);
 Status sitelink_size(SiteService& service, Context& cx);

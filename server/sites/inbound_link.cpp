@@ -10,6 +10,7 @@
 #include "replication/sites/compression.h"
 #include "replication/sites/record_memory.h"
 #include "server/core/scheduler.h"
+#include "server/sites/shareable.h"
 
 namespace keel::sites {
 
@@ -80,8 +81,11 @@ Status InboundLink::take_frame(const Site& site, Bytes compressed) {
     return {};
 }
 
+bool InboundLink::awaits_first_frame(std::int64_t now_us) const {
+    return !first_vector_ && state_ != LinkState::stopped && now_us < progress_us_ + kPatienceUs;
+}
+
 bool InboundLink::is_behind(const Group& group, std::int64_t now_us) const {
-    constexpr std::int64_t kPatienceUs = 3'000'000;
     constexpr Time kMaxDistance = 5000 * kTimePerMs;
     if (state_ == LinkState::stopped) return false;
     const bool is_arriving = state_ == LinkState::up || buffer_bytes() != 0 || now_us < progress_us_ + kPatienceUs;
@@ -95,7 +99,7 @@ void InboundLink::merge_some(Site& site, SharedData& data, const Receiver::Limit
     std::array<Bytes, kRecords> buffer;
     const std::span<const Bytes> keys = receiver_->peek_keys(buffer);
     site.history().prefetch(keys);
-    prefetch_keys(deps_.keyspace.db(0).table(), keys, [](Bytes key) { return hash_key(key); });
+    data.prefetch(keys);
     for (std::size_t i = 0; i < kRecords && merge_next(site, data, limits); ++i) {
     }
 }
@@ -132,6 +136,7 @@ bool InboundLink::merge_next(Site& site, SharedData& data, const Receiver::Limit
     if (!receiver_->has_records()) return false;
     const Result<Receiver::Step> step = try_merge(site, data, limits);
     data.flush();
+    follow_prefixes(deps_, site.group());
     if (!step) {
         fail(primary_, LinkState::stopped, step.error().text());
         return false;

@@ -26,6 +26,9 @@ enum class LinkState : std::uint8_t { down, up, stopped };
 
 class InboundLink {
   public:
+    // How long a starting site waits for one that does not answer.
+    static constexpr std::int64_t kPatienceUs = 3'000'000;
+
     InboundLink(const Dependencies& deps, StallAnnouncer& stalls, SitePeer peer);
 
     // Connects, and reads the next frame if the last one is merged.
@@ -42,6 +45,7 @@ class InboundLink {
     [[nodiscard]] const Greeting& sender() const { return sender_; }
     // Empty unless the link is up.
     [[nodiscard]] Notice notice() const { return state_ == LinkState::up ? notice_ : Notice{}; }
+    [[nodiscard]] bool awaits_first_frame(std::int64_t now_us) const;
     // Whether the site lacks what the other had at the first frame, or is seconds behind, and can expect to get that.
     [[nodiscard]] bool is_behind(const Group& group, std::int64_t now_us) const;
     [[nodiscard]] std::uint64_t received_bytes() const { return received_bytes_; }

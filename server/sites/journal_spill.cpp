@@ -22,7 +22,8 @@ constexpr std::int64_t kCopyPauseUs = 1'000'000;
 // Stops at the first error.
 Status spill_chunks(SpillFiles& files, const std::string& directory, std::vector<Chunk>& chunks) {
     for (Chunk& chunk : chunks) {
-        KEEL_TRY(chunk.spilled, files.write(directory, *chunk.bytes));
+        KEEL_TRY(chunk.spilled,
+                 chunk.frame ? files.write_frame(directory, *chunk.frame) : files.write(directory, *chunk.bytes));
     }
     return {};
 }

@@ -3,9 +3,6 @@
 
 #include <fmt/core.h>
 
-#include <cstdlib>
-#include <span>
-
 #include "conf/key_prefix.h"
 #include "conf/settings/memory.h"
 #include "conf/settings/sites.h"
@@ -37,8 +34,7 @@ LocalSite::LocalSite(const Dependencies& deps, std::function<void()> on_replaced
     : DatasetPart({{.name = kSiteField, .kind = FieldKind::uncompressed, .to_command = write_site_apply}}),
       deps_(deps),
       on_replaced_(std::move(on_replaced)),
-      on_read_(std::move(on_read)),
-      clock_(deps.clock.wall_ms(), deps.clock.steady_us() / 1000) {
+      on_read_(std::move(on_read)) {
     deps_.keyspace.parts.add(*this);
     deps_.keyspace.shared.state = this;
 }
@@ -63,8 +59,9 @@ Status LocalSite::take(Bytes part) {
     KEEL_TRY(std::unique_ptr<Site> old, Site::load(site_, part));
     if (site_.get() != before) {
         note_replaced(std::move(old));
-        KEEL_TRY(check_new_prefixes());
+        return check_new_prefixes();
     }
+    if (site_ != nullptr) follow_prefixes(deps_, site_->group());
     return {};
 }
 
@@ -77,8 +74,7 @@ Status LocalSite::end_startup() {
 Status LocalSite::check_new_prefixes() {
     if (!has_started_ || site_ == nullptr) return {};
     if (const auto warning = kept_prefix_warning(site_->group().prefixes(), "the group of sites",
-                                                 "Other keys stay local. To change the prefixes, run SITE LEAVE at all "
-                                                 "sites, and create the group again."))
+                                                 "Other keys stay local. SITE SHARE adds a prefix."))
         log_warning("{}", *warning);
     Status shareable = check_shareable(deps_, deps_.keyspace.shared);
     // The error causes a full resync.
@@ -94,6 +90,8 @@ void LocalSite::clear() {
 
 void LocalSite::note_replaced(std::unique_ptr<Site> old) {
     deps_.keyspace.share_prefixes(site_ ? site_->group().prefixes() : std::vector<std::string>{});
+    deps_.keyspace.shared.proposed.clear();
+    if (site_ != nullptr) follow_prefixes(deps_, site_->group());
     deps_.on_prefixes_changed();
     on_replaced_();
     if (old)
@@ -108,44 +106,16 @@ Status LocalSite::apply(Bytes part) {
 }
 
 void LocalSite::propagate_records() {
-    site_->take_log([this](Bytes part) { propagate(part); });
+    site_->take_log([this](Bytes part) {
+        propagate(part);
+        follow_prefixes(deps_, site_->group());
+    });
 }
 
 void LocalSite::propagate(Bytes part) {
     if (!deps_.stream.on()) return;
     make_site_apply(part, arguments_);
     deps_.stream.write_for_command(0, arguments_);
-}
-
-std::int64_t LocalSite::max_jump_ms() const {
-    constexpr std::int64_t kMinMs = 1000;
-    return std::max<std::int64_t>(deps_.settings.sites.max_clock_skew_ms, kMinMs);
-}
-
-UnixMs LocalSite::now_ms() {
-    const UnixMs wall_ms = deps_.keyspace.now();
-    return clock_.follows(wall_ms, max_jump_ms()) ? wall_ms : advance_clock(wall_ms, false);
-}
-
-void LocalSite::follow_clock(bool is_confirmed) { advance_clock(deps_.clock.wall_ms(), is_confirmed); }
-
-UnixMs LocalSite::advance_clock(UnixMs wall_ms, bool is_confirmed) {
-    // A jump of a clock that has never agreed with another site is more likely its correction, as after a boot.
-    bool has_others = false;
-    for (const Member& member : site_ != nullptr ? std::span{site_->group().members()} : std::span<const Member>{}) {
-        if (!member.is_active() || &member == &site_->group().self()) continue;
-        has_others = true;
-        has_clock_agreed_ = has_clock_agreed_ || std::abs(wall_ms - ms_of(member.last)) <= max_jump_ms();
-    }
-    const bool follows_jump = is_confirmed || !has_others || !has_clock_agreed_;
-    const UnixMs confirmed_ms = follows_jump ? wall_ms : ms_of(site_->group().newest());
-    const bool was_ignored = clock_.ignored_ms() != 0;
-    const UnixMs now_ms = clock_.advance(wall_ms, deps_.clock.steady_us() / 1000, max_jump_ms(), confirmed_ms);
-    if (!was_ignored && clock_.ignored_ms() != 0) {
-        log_warning("The clock has jumped ahead by {} s. Timestamps ignore that until the other sites confirm it",
-                    clock_.ignored_ms() / 1000);
-    }
-    return now_ms;
 }
 
 Status LocalSite::check_settings() const {

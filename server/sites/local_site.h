@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "replication/sites/site.h"
-#include "replication/sites/stamp_clock.h"
 #include "server/sites/dependencies.h"
+#include "server/sites/site_clock.h"
 
 namespace keel::sites {
 
@@ -46,12 +46,10 @@ class LocalSite final : public DatasetPart {
     // Propagates the new records. Must be in one unit of the command stream with their changes of the data.
     void propagate_records();
 
+    [[nodiscard]] SiteClock& clock() { return clock_; }
+    [[nodiscard]] const SiteClock& clock() const { return clock_; }
     // The time for the stamps of new records.
-    [[nodiscard]] UnixMs now_ms();
-    // Periodically. `is_confirmed`: all other sites report the same jump of their wall clocks.
-    void follow_clock(bool is_confirmed);
-    // The jump of the wall clock that now_ms() leaves out, as of the last call of those two.
-    [[nodiscard]] std::int64_t ignored_jump_ms() const { return clock_.ignored_ms(); }
+    [[nodiscard]] UnixMs now_ms() { return clock_.now_ms(site_->group()); }
 
     // Why the configuration allows no group.
     [[nodiscard]] Status check_settings() const;
@@ -64,8 +62,6 @@ class LocalSite final : public DatasetPart {
 
   private:
     Status take(Bytes part);
-    [[nodiscard]] std::int64_t max_jump_ms() const;
-    UnixMs advance_clock(UnixMs wall_ms, bool is_confirmed);
     Status check_new_prefixes();
     void propagate(Bytes part);
     void note_replaced(std::unique_ptr<Site> old);
@@ -75,8 +71,7 @@ class LocalSite final : public DatasetPart {
     const std::function<void()> on_read_;
     std::unique_ptr<Site> site_;
     std::vector<Bytes> arguments_;
-    StampClock clock_;
-    bool has_clock_agreed_ = false;
+    SiteClock clock_{deps_};
     bool has_started_ = false;
 };
 

@@ -3,6 +3,7 @@
 // SITE WAIT, CONFLICTS, UNSENT and APPLY, and SITELINK FOLLOW.
 #include <set>
 
+#include "protocol/base/number.h"
 #include "replication/sites/compression.h"
 #include "server/core/waiters.h"
 #include "server/replication/replicator.h"
@@ -57,6 +58,29 @@ Result<std::set<Bytes>> unsent_keys(const Site& site, Bytes records, const KeyAc
         }
     }
     return keys;
+}
+
+void write_unsent(Reply& out, std::uint64_t cursor, const auto& keys) {
+    out.array(2);
+    out.bulk(std::to_string(cursor));
+    out.array(keys.size());
+    for (const Bytes key : keys) out.bulk(key);
+}
+
+// Of a server that has lost its data. Clients have written them before it learned of its group.
+void write_keys_of_lost_group(Context& cx, std::uint64_t cursor) {
+    constexpr std::size_t kKeysPerCall = 1000;
+    const KeyAccess access = cx.key_access(0);
+    std::vector<Bytes> keys;
+    std::size_t visited = 0;
+    do {
+        cursor = cx.keyspace.db(0).scan(KeyScope::stored, cursor, [&](const Entry& entry) {
+            ++visited;
+            if (cx.keyspace.shared.has_prefix(entry.key()) && access.allows(entry.key(), Use::read))
+                keys.push_back(entry.key());
+        });
+    } while (cursor != 0 && visited < kKeysPerCall);
+    write_unsent(cx.reply(), cursor, keys);
 }
 
 }  // namespace
@@ -115,19 +139,16 @@ Status site_conflicts(SiteService& service, Context& cx) {
 // SITE UNSENT cursor
 // The cursor is a position in the journal. A call reads one chunk.
 Status site_unsent(SiteService& service, Context& cx) {
-    const auto cursor = cx.args.next<std::int64_t>();
-    KEEL_TRY(cx.args.done());
-    if (cursor < 0) return errors::kMustBePositive;
+    const std::optional<std::uint64_t> cursor = parse_unsigned(cx.args.next<Bytes>());
+    if (!cursor) return Error{"ERR invalid cursor"};
     const Site* const site = service.site().get();
     if (site == nullptr) return kNotInGroup;
-    const Chunk* const chunk = site->journal().chunk_at(static_cast<std::uint64_t>(cursor));
+    if (site->has_lost_group()) return write_keys_of_lost_group(cx, *cursor), Status{};
+    const Chunk* const chunk = site->journal().chunk_at(*cursor);
     KEEL_TRY(const std::string records, with_code("ERR ", chunk != nullptr ? read_records(*chunk) : std::string{}));
     KEEL_TRY(const std::set<Bytes> keys, with_code("ERR ", unsent_keys(*site, records, cx.key_access(0))));
     const bool is_last = chunk == nullptr || chunk->end == site->journal().end();
-    cx.reply().array(2);
-    cx.reply().bulk(std::to_string(is_last ? 0 : chunk->end));
-    cx.reply().array(keys.size());
-    for (const Bytes key : keys) cx.reply().bulk(key);
+    write_unsent(cx.reply(), is_last ? 0 : chunk->end, keys);
     return {};
 }
 

@@ -30,6 +30,8 @@ class ServiceStatus final : public DatasetPart {
     ServiceStatus(const Dependencies& deps, LocalSite& site);
 
     [[nodiscard]] ServiceState state() const;
+    // Neither the other sites nor a primary have shown yet that the data is current.
+    [[nodiscard]] bool is_starting() const { return is_starting_; }
     // In must_rejoin: the cause and the remedy, as a single line.
     [[nodiscard]] std::string rejoin_cause() const;
     // Whether work() has to run although the server is in no group.
@@ -69,7 +71,7 @@ class ServiceStatus final : public DatasetPart {
     GroupProbe probe_;
     Saved saved_;
     Saved published_;
-    bool is_starting_ = true;  // neither the other sites nor a primary have shown that the data is current
+    bool is_starting_ = true;
     std::int64_t starting_since_us_ = 0;
 };
 

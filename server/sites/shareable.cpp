@@ -12,6 +12,8 @@
 #include "datatypes/keyspace/namespace.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
+#include "replication/sites/group.h"
+#include "server/replication/older_voters.h"
 #include "server/replication/replicator.h"
 #include "server/session/sessions.h"
 #include "server/storage/migrations.h"
@@ -19,7 +21,21 @@
 namespace keel::sites {
 
 bool overlaps(const SharedKeys& shared, Bytes prefix) {
-    return std::ranges::any_of(shared.prefixes, [prefix](Bytes own) { return prefixes_overlap(own, prefix); });
+    const auto has_overlap = [prefix](Bytes own) { return prefixes_overlap(own, prefix); };
+    return std::ranges::any_of(shared.prefixes, has_overlap) || std::ranges::any_of(shared.proposed, has_overlap);
+}
+
+bool is_proposed(const SharedKeys& shared, int db, Bytes key) {
+    const auto is_prefix = [key](const std::string& prefix) { return key.starts_with(prefix); };
+    return db == 0 && std::ranges::any_of(shared.proposed, is_prefix) && !shared.has_prefix(key);
+}
+
+void follow_prefixes(const Dependencies& deps, const Group& group) {
+    SharedKeys& shared = deps.keyspace.shared;
+    if (shared.prefixes.size() != group.prefixes().size()) deps.keyspace.share_prefixes(group.prefixes());
+    if (std::ranges::equal(shared.proposed, group.proposals(), {}, {}, &Proposal::prefix)) return;
+    shared.proposed.clear();
+    for (const Proposal& proposal : group.proposals()) shared.proposed.push_back(proposal.prefix);
 }
 
 Status check_key_owners(const SettingsView& settings, const SharedKeys& shared) {
@@ -35,7 +51,8 @@ Status check_key_owners(const SettingsView& settings, const SharedKeys& shared) 
         }
     }
     for (const NamespaceSettings& space : settings.namespaces.all) {
-        if (space.has_feed() && shared.contains(space.db, space.feed_key)) {
+        if (space.has_feed() &&
+            (shared.contains(space.db, space.feed_key) || is_proposed(shared, space.db, space.feed_key))) {
             return Error{fmt::format(
                 "the feed of namespace '{}' cannot be shared between sites. Give its key another prefix", space.name)};
         }
@@ -73,10 +90,28 @@ Status check_cold_keys(const Dependencies& deps, const SharedKeys& shared) {
         fmt::format("shared keys cannot stay in the tier, and these need about {} bytes. Raise maxmemory", bytes)};
 }
 
-// A replica says its port. Tools that only read the stream do not. OlderVoters checks the voters.
+namespace {
+
+// A replica says its port. Tools that only read the stream do not.
+bool applies_stream(const repl::Replica& replica) {
+    return replica.port != 0 && !replica.wants_only_snapshot && !replica.is_backup;
+}
+
+}  // namespace
+
+// OlderVoters checks the voters.
 bool lacks_sites(const repl::Replica& replica) {
-    if (!replica.voter.empty()) return false;
-    return replica.release < Release::v0_2 && replica.port != 0 && !replica.wants_only_snapshot && !replica.is_backup;
+    return replica.voter.empty() && replica.release < Release::v0_2 && applies_stream(replica);
+}
+
+Release oldest_release(const Dependencies& deps) {
+    const OlderVoter* const voter = deps.replicator.older_voter();
+    Release oldest = voter != nullptr ? voter->release : kOwnRelease;
+    for (const repl::Replica* const replica : deps.replicator.node().replicas().all()) {
+        if (replica->state != repl::Replica::State::greeting && applies_stream(*replica))
+            oldest = std::min(oldest, replica->release);
+    }
+    return oldest;
 }
 
 Status check_replicas(const Dependencies& deps) {

@@ -9,12 +9,14 @@
 #include "datatypes/cold/store.h"
 #include "datatypes/hash/hash.h"
 #include "datatypes/keyspace/feed_keys.h"
+#include "datatypes/keyspace/key_deadlines.h"
 #include "datatypes/set/set.h"
 #include "datatypes/zset/zset.h"
 #include "protocol/base/log.h"
 #include "protocol/base/number.h"
 #include "protocol/base/user_data.h"
 #include "protocol/base/words.h"
+#include "replication/sites/history.h"
 #include "replication/sites/increments.h"
 #include "server/core/executor.h"
 #include "server/core/own_writes.h"
@@ -68,6 +70,19 @@ SharedData::SharedData(const Dependencies& deps) : deps_(deps), cx_(deps.context
     KEEL_CHECK(cx_.slicer == nullptr && cx_.precomputed == nullptr && cx_.authorizer == nullptr);
 }
 
+void SharedData::prefetch(std::span<const Bytes> keys) const {
+    const Database& db = deps_.keyspace.db(0);
+    prefetch_keys(db.table(), keys, [](Bytes key) { return hash_key(key); });
+    for (const Bytes key : keys) {
+        const Entry* const entry = stored_entry(deps_.keyspace, key);
+        if (entry == nullptr || entry->is_cold()) continue;
+        if (!entry->is_string())
+            keel::prefetch(entry->payload());
+        else if (entry->has_deadline())
+            db.deadlines().prefetch_leaf(entry);
+    }
+}
+
 bool SharedData::prepare(Bytes key) {
     Database& db = deps_.keyspace.db(0);
     return deps_.keyspace.views.databases == 0 || (db.prepare_write(Key{key}) && prepare_feed_for_write(db, key));
@@ -87,7 +102,9 @@ Command* SharedData::find_command(Bytes name) const {
 }
 
 Status SharedData::run(std::span<const Bytes> arguments) {
-    const Call call{.words = arguments, .command = find_command(arguments[0])};
+    if (last_command_ == nullptr || !equal_nocase(last_command_->spec().name, arguments[0]))
+        last_command_ = find_command(arguments[0]);
+    const Call call{.words = arguments, .command = last_command_};
     cx_.args = Args{arguments, 1, true};
     cx_.command = call.command;
     cx_.database = &deps_.keyspace.db(0);

@@ -28,6 +28,8 @@ class SharedData final : public Data {
   public:
     explicit SharedData(const Dependencies& deps);
 
+    // Before merges of these keys.
+    void prefetch(std::span<const Bytes> keys) const;
     // False if a write to the key must wait for a snapshot or a sliced command.
     [[nodiscard]] bool prepare(Bytes key);
     // Unknown for a cold value.
@@ -65,6 +67,7 @@ class SharedData final : public Data {
     Session session_{0};
     Context cx_;
     Batch batch_;
+    Command* last_command_ = nullptr;
 };
 
 }  // namespace keel::sites

@@ -33,6 +33,20 @@ void SiteLinks::end_outbound(Bytes cause) const {
     for (const OutboundLink& link : outbound_) link.end(kUnavailableCode, cause);
 }
 
+void SiteLinks::refuse_receivers(Bytes cause) const {
+    for (const OutboundLink& link : outbound_) link.end(kRefusedCode, cause);
+}
+
+// A restored site learns of its loss from a site that has the lost records. Until then, a third one that lacks them
+// would accept its new records.
+bool SiteLinks::may_have_forked(std::int64_t now_us) const {
+    const auto is_awaited = [&](const InboundLink& link) {
+        return link.awaits_first_frame(now_us) && site_.group().find_active(link.peer().name) != nullptr;
+    };
+    return std::ranges::count_if(site_.group().members(), &Member::is_active) > 2 &&
+           (std::ranges::any_of(inbound_, is_awaited) || find_refusal());
+}
+
 void SiteLinks::receive(SharedData& data, UnixMs stamp_ms, std::int64_t end_us) {
     // The skew is that of the wall clock. If its jump was a correction, the records of the other sites confirm it.
     const Receiver::Limits limits{stamp_ms, deps_.settings.sites.max_clock_skew_ms + deps_.keyspace.now() - stamp_ms};
@@ -46,18 +60,20 @@ void SiteLinks::receive(SharedData& data, UnixMs stamp_ms, std::int64_t end_us) 
     }
 }
 
-bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill, const Notice& notice) {
+bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill, const Notice& notice, bool is_starting) {
     if (std::exchange(notice_, notice).is_full != notice.is_full) {
         for (OutboundLink& link : outbound_) link.hasten_keepalive(now_us);
     }
     const std::int64_t end_us = deps_.clock.steady_us() + slices::kSiteSendingUs;
     bool has_output = durable_.update(site_, now_us);
+    held_.reset();
+    if (is_starting && may_have_forked(now_us)) held_ = {.vector = durable().vector};
     outbound_.remove_if([](const OutboundLink& link) { return link.session() == nullptr; });
     for (OutboundLink& link : outbound_) {
-        if (link.next_work_us(durable(), now_us) != kNeverUs)
+        if (link.next_work_us(sendable(), now_us) != kNeverUs)
             offered_.raise(Stamp{site_.group().newest(), link.receiver().site});
         // One frame in each iteration would fall behind clients that pipeline.
-        while (link.next_work_us(durable(), now_us) <= now_us) {
+        while (link.next_work_us(sendable(), now_us) <= now_us) {
             send_frame(link, spill);
             has_output = true;
             if (deps_.clock.steady_us() >= end_us) break;
@@ -81,7 +97,7 @@ void SiteLinks::send_frame(OutboundLink& link, JournalSpill& spill) {
         if (opposite->state() == LinkState::stopped) complaint = opposite->cause();
     }
     if (deps_.append_log.refusal() != nullptr) complaint = "the other site cannot write its AOF";
-    link.send_frame(site_, durable(), complaint.empty() ? notice_.text() : std::string{complaint}, spill);
+    link.send_frame(site_, sendable(), complaint.empty() ? notice_.text() : std::string{complaint}, spill);
 }
 
 std::int64_t SiteLinks::next_receive_us(std::int64_t now_us) const {
@@ -92,7 +108,7 @@ std::int64_t SiteLinks::next_receive_us(std::int64_t now_us) const {
 
 std::int64_t SiteLinks::next_send_us(std::int64_t now_us) const {
     std::int64_t next_us = durable_.next_work_us(site_);
-    for (const OutboundLink& link : outbound_) next_us = std::min(next_us, link.next_work_us(durable(), now_us));
+    for (const OutboundLink& link : outbound_) next_us = std::min(next_us, link.next_work_us(sendable(), now_us));
     return next_us;
 }
 
@@ -136,14 +152,20 @@ Bytes SiteLinks::full_site() const {
     return found == inbound_.end() ? Bytes{} : found->peer().name;
 }
 
-bool SiteLinks::confirms_jump(UnixMs wall_ms) const {
+ClockReports SiteLinks::clock_reports(UnixMs wall_ms) const {
     constexpr std::int64_t kTransitMs = 1000;
     const std::int64_t tolerance_ms = deps_.settings.sites.max_clock_skew_ms + kTransitMs;
-    return std::ranges::all_of(site_.group().members(), [&](const Member& member) {
-        if (!member.is_active() || &member == &site_.group().self()) return true;
+    ClockReports reports{.all_agree = true};
+    for (const Member& member : site_.group().members()) {
+        if (!member.is_active() || &member == &site_.group().self()) continue;
         const InboundLink* const link = inbound_from(member);
-        return link != nullptr && link->notice().jumped_to_ms >= wall_ms - tolerance_ms;
-    });
+        const bool is_up = link != nullptr && link->state() == LinkState::up;
+        const bool agrees = is_up && link->notice().jumped_to_ms >= wall_ms - tolerance_ms;
+        reports.one_agrees = reports.one_agrees || agrees;
+        reports.all_agree = reports.all_agree && agrees;
+        if (is_up) reports.newest_ms = std::max(reports.newest_ms, ms_of(link->sender().vector.of(member.id)));
+    }
+    return reports;
 }
 
 Time SiteLinks::reach_of(const Member& member) const {

@@ -11,6 +11,7 @@
 #include "server/sites/durable_journal.h"
 #include "server/sites/inbound_link.h"
 #include "server/sites/outbound_link.h"
+#include "server/sites/site_clock.h"
 
 namespace keel::sites {
 
@@ -41,8 +42,10 @@ class SiteLinks {
 
     // Merges records until about `end_us`, with an equal share for each link. `stamp_ms` is LocalSite::now_ms().
     void receive(SharedData& data, UnixMs stamp_ms, std::int64_t end_us);
-    // Returns true if the end of the iteration has something to send.
-    bool send(std::int64_t now_us, JournalSpill& spill, const Notice& notice);
+    // Returns true if the end of the iteration has something to send. `is_starting`: the data may be from a backup.
+    bool send(std::int64_t now_us, JournalSpill& spill, const Notice& notice, bool is_starting);
+    // Ends the outbound links of a site that must rejoin. A site that accepted its records would have to rejoin too.
+    void refuse_receivers(Bytes cause) const;
     [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
     [[nodiscard]] std::int64_t next_send_us(std::int64_t now_us) const;
 
@@ -61,8 +64,7 @@ class SiteLinks {
     [[nodiscard]] std::optional<Refusal> find_refusal() const;
     // The name of a connected site whose memory is full; empty if there is none.
     [[nodiscard]] Bytes full_site() const;
-    // Whether the clocks of all other sites have jumped to about that time.
-    [[nodiscard]] bool confirms_jump(UnixMs wall_ms) const;
+    [[nodiscard]] ClockReports clock_reports(UnixMs wall_ms) const;
     // The latest stamp that the site can have received from this one. kMaxTime unless its link is down.
     [[nodiscard]] Time reach_of(const Member& member) const;
     // The time up to which that site cannot lose the records of this one.
@@ -73,6 +75,8 @@ class SiteLinks {
   private:
     [[nodiscard]] const InboundLink* inbound_from(const Member& member) const;
     void send_frame(OutboundLink& link, JournalSpill& spill);
+    [[nodiscard]] bool may_have_forked(std::int64_t now_us) const;
+    [[nodiscard]] const JournalMark& sendable() const { return held_ ? *held_ : durable(); }
 
     const Dependencies& deps_;
     Site& site_;
@@ -80,8 +84,9 @@ class SiteLinks {
     StallAnnouncer& stalls_;
     std::list<InboundLink> inbound_;
     std::list<OutboundLink> outbound_;
-    VersionVector offered_;  // by site: the newest stamp of this one while an outbound link to it could send
-    Notice notice_;          // of this site
+    std::optional<JournalMark> held_;  // while frames carry no records
+    VersionVector offered_;            // by site: the newest stamp of this one while an outbound link to it could send
+    Notice notice_;                    // of this site
     std::uint64_t buffer_bytes_ = 0;
     std::uint64_t wanted_bytes_ = 0;
 };

@@ -45,6 +45,7 @@ SiteService::~SiteService() = default;
 void SiteService::end_links(Bytes cause) {
     if (links_) links_->end_outbound(cause);
     links_.reset();
+    prefix_check_.reset();
     memory_.set_keeps_expired(false);
 }
 
@@ -56,6 +57,9 @@ Result<sites::SiteLinks*> SiteService::working_links() {
     }
     if (links_) return &*links_;
     if (!site_.may_write()) return kNotWritable;
+    if (sites::SiteClock& clock = site_.clock(); clock.needs_check(site_->group()))
+        clock.begin_check(site_->group(), deps_.clock.steady_us() + sites::InboundLink::kPatienceUs);
+    site_->note_restart(site_.now_ms(), deps_.clock.wall_ms());
     // A loaded AOF need not be on disk. The fsync of this record covers it.
     site_->heartbeat(site_.now_ms());
     site_.propagate_records();
@@ -89,7 +93,8 @@ std::optional<std::int64_t> SiteService::seconds_until_full() const {
 
 void SiteService::cron() {
     set_enabled(is_active() || tasks_ != nullptr || stalls_.is_active() || status_.has_work());
-    site_.follow_clock(links_ && links_->confirms_jump(deps_.clock.wall_ms()));
+    site_.clock().follow(is_active() ? &site_->group() : nullptr,
+                         links_ ? links_->clock_reports(deps_.clock.wall_ms()) : sites::ClockReports{});
     if (!is_active() || deps_.loading.active()) return;
     const std::int64_t now_us = deps_.clock.steady_us();
     sites::close_foreign_replicas(deps_);
@@ -166,7 +171,8 @@ bool SiteService::work_on_site() {
         memory_.set_keeps_expired(keeps_expired_keys());
         has_changed = site_.may_write() && write_records(now_us);
         if (has_changed) deps_.waiters.check(WaitReason::sites);
-        has_changed = links_->send(now_us, *spill_, notice()) || has_changed;
+        if (status_.state() == sites::ServiceState::must_rejoin) links_->refuse_receivers(status_.rejoin_cause());
+        has_changed = links_->send(now_us, *spill_, notice(), status_.is_starting()) || has_changed;
     }
     spill_->work();
     slice_end_us_ = deps_.clock.steady_us();
@@ -175,7 +181,7 @@ bool SiteService::work_on_site() {
 
 sites::Notice SiteService::notice() const {
     return {.is_full = memory_retry_us_ != 0 || memory_.is_full(),
-            .jumped_to_ms = site_.ignored_jump_ms() != 0 ? deps_.keyspace.now() : 0};
+            .jumped_to_ms = site_.clock().ignored_ms() != 0 ? deps_.keyspace.now() : 0};
 }
 
 // A rewrite would copy records that are about to be dropped, and slow down the merge.
@@ -198,12 +204,25 @@ void SiteService::check_memory(std::int64_t now_us) {
     memory_retry_us_ = fits ? 0 : now_us + kMemoryRetryUs;
 }
 
-// Merges, expiry and the heartbeat.
+void SiteService::answer_proposal() {
+    const sites::Proposal* const proposal = site_->open_proposal();
+    if (proposal == nullptr) return;
+    if (proposal->has_agreed(site_->group().self().id)) return site_->decide(*proposal, site_.now_ms());
+    if (!prefix_check_ || checked_proposal_ != proposal->stamp) prefix_check_.emplace(deps_, proposal->prefix);
+    checked_proposal_ = proposal->stamp;
+    const Result<bool> is_done = prefix_check_->run_until(deps_.clock.steady_us() + slices::kSiteTasksUs);
+    if (is_done && !*is_done) return;
+    site_->answer(checked_proposal_, is_done ? Bytes{} : is_done.error().text(), site_.now_ms());
+    prefix_check_.reset();
+}
+
+// Merges, expiry, answers and the heartbeat.
 bool SiteService::write_records(std::int64_t now_us) {
     const bool receives = next_receive_us(now_us) <= now_us;
     const bool expires = now_us >= expiry_retry_us_ && first_removable() != nullptr;
     const bool withdraws = now_us >= memory_.next_withdrawal_us();
-    if (!receives && !expires && !withdraws && now_us < next_heartbeat_us()) return false;
+    const bool answers = site_->open_proposal() != nullptr;
+    if (!receives && !expires && !withdraws && !answers && now_us < next_heartbeat_us()) return false;
     deps_.keyspace.set_now(deps_.clock.wall_ms());
     const OwnWriteScope scope{deps_.own_writes, OwnWrite::merge};
     if (receives) {
@@ -212,6 +231,7 @@ bool SiteService::write_records(std::int64_t now_us) {
     }
     if (expires) expire_keys(deps_.clock.steady_us() + 250);
     if (withdraws) memory_.withdraw_expired_keys(*links_, slice_end_us_);
+    if (answers) answer_proposal();
     if (now_us >= next_heartbeat_us()) {
         site_->heartbeat(site_.now_ms());
         heartbeat_us_ = now_us;
@@ -280,6 +300,7 @@ std::int64_t SiteService::next_site_work_us(std::int64_t now_us) const {
     if (!links_) return kNeverUs;
     const std::int64_t send_us = links_->next_send_us(now_us);
     if (!site_.may_write()) return send_us;
+    if (site_->open_proposal() != nullptr) return now_us;
     const std::int64_t expiry_us = first_removable() != nullptr ? std::max(now_us, expiry_retry_us_) : kNeverUs;
     return std::min({send_us, expiry_us, memory_.next_withdrawal_us(), next_receive_us(now_us), next_heartbeat_us()});
 }

@@ -12,6 +12,7 @@
 #include "server/core/service.h"
 #include "server/sites/growth_forecast.h"
 #include "server/sites/local_site.h"
+#include "server/sites/prefix_check.h"
 #include "server/sites/service_status.h"
 #include "server/sites/shared_memory.h"
 #include "server/sites/site_links.h"
@@ -77,6 +78,7 @@ class SiteService final : public Service {
     [[nodiscard]] std::uint64_t kept_bytes() const;
     [[nodiscard]] std::uint64_t merge_room_bytes() const;
     void check_memory(std::int64_t now_us);
+    void answer_proposal();
     bool write_records(std::int64_t now_us);
     [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
     void expire_keys(std::int64_t end_us);
@@ -96,6 +98,8 @@ class SiteService final : public Service {
     std::optional<sites::SiteLinks> links_;
     sites::WriteGuard guard_;
     std::unique_ptr<sites::SiteTasks> tasks_;  // null while there are none
+    std::optional<sites::PrefixCheck> prefix_check_;
+    sites::Stamp checked_proposal_;
     sites::GrowthForecast journal_growth_;
     sites::GrowthForecast history_growth_;
     std::int64_t heartbeat_us_ = 0;  // of the last one

@@ -39,6 +39,9 @@ class SpillFiles {
 
     // Blocks. For one thread at a time.
     [[nodiscard]] Result<std::shared_ptr<const SpilledChunk>> write(const std::string& directory, Bytes records);
+    // The same for records that are compressed already.
+    [[nodiscard]] Result<std::shared_ptr<const SpilledChunk>> write_frame(const std::string& directory,
+                                                                          std::string frame);
     // The same for a copy of a chunk, which is encrypted if ScratchPolicy says so now.
     [[nodiscard]] Result<std::shared_ptr<const SpilledChunk>> copy(const std::string& directory,
                                                                    const SpilledChunk& chunk);
@@ -51,8 +54,6 @@ class SpillFiles {
     struct Shared;
     class StoredChunk;
 
-    [[nodiscard]] Result<std::shared_ptr<const SpilledChunk>> write_frame(const std::string& directory,
-                                                                          std::string frame);
     [[nodiscard]] Result<std::shared_ptr<TempFile>> open_segment(const std::string& directory);
 
     const std::shared_ptr<Shared> shared_;

@@ -9,6 +9,7 @@
 #include "server/core/role.h"
 #include "server/sites/journal_spill.h"
 #include "server/sites/service_status.h"
+#include "server/sites/shareable.h"
 #include "server/sites/shared_memory.h"
 #include "server/sites/write_recorder.h"
 #include "server/storage/append_log.h"
@@ -20,6 +21,7 @@ namespace {
 
 constexpr Flag kMayWrite = Flag::write | Flag::may_replicate | Flag::claims_keys;
 constexpr ErrorText kIncompleteCopy{"LOADING the shared keys are incomplete until SITE JOIN has succeeded"};
+constexpr ErrorText kUncheckedClock{"LOADING the site is comparing its clock with those of the others"};
 constexpr ErrorText kWriteWithoutAof{"MISCONF writes to keys shared between sites need appendonly yes"};
 constexpr ErrorText kWriteWithoutPropagation{
     "NOMERGE a script may change keys shared between sites only with redis.REPL_ALL"};
@@ -56,10 +58,20 @@ Error WriteGuard::not_serving() const {
     return Error{fmt::format("REJOIN {}{}", status_.rejoin_cause(), more)};
 }
 
+Error WriteGuard::not_shared_yet(Bytes key) const {
+    const Group& group = site_->group();
+    const auto proposal =
+        std::ranges::find_if(group.proposals(), [key](const Proposal& one) { return key.starts_with(one.prefix); });
+    const Member* const awaited = proposal != group.proposals().end() ? group.awaited_by(*proposal) : nullptr;
+    return Error{fmt::format("TRYAGAIN SITE SHARE is adding the prefix of this key, and waits for site '{}'",
+                             (awaited != nullptr ? *awaited : group.self()).name)};
+}
+
 bool WriteGuard::admits_at_once(int db, const Call& call) const {
     const Command& command = *call.command;
     if (refuses_reads()) return false;
     if (!command.is(kMayWrite)) return true;
+    if (!deps_.keyspace.shared.proposed.empty()) return false;
     const bool has_one_key = call.first_key_at != 0 && command.first_key() == command.last_key() &&
                              !command.is(Flag::movablekeys) && command.spec().find_database == nullptr;
     return has_one_key && !deps_.keyspace.shared.contains(db, call.words[call.first_key_at]);
@@ -115,6 +127,12 @@ Status WriteGuard::check_step(const Footprint::Step& step, bool must_finish) con
     const SharedKeys& shared = deps_.keyspace.shared;
     for (const KeyPosition& position : step.keys) {
         const Bytes key = step.call->words[position.index];
+        if (may_write && !shared.proposed.empty() && !has(position.use, Use::not_key) &&
+            is_proposed(shared, step.written_db(position), key) && !only_reads(*step.call->command, position))
+            return not_shared_yet(key);
+    }
+    for (const KeyPosition& position : step.keys) {
+        const Bytes key = step.call->words[position.index];
         const bool is_moved = step.keys.size() == 1 && shared.contains(step.db, key);
         if (has(position.use, Use::not_key) || (!is_moved && !shared.contains(step.written_db(position), key)))
             continue;
@@ -164,6 +182,9 @@ Status WriteGuard::check_room(bool adds_data) const {
 
 Status WriteGuard::check_capacity() const {
     if (status_.state() == ServiceState::must_rejoin) return not_serving();
+    // The check begins with the links.
+    if (links_ ? site_.clock().is_checking() : site_.clock().needs_check(site_->group()) && site_.check_links())
+        return kUncheckedClock;
     const std::optional<std::uint64_t> max_history_bytes = site_.max_history_bytes();
     const bool is_history_full = max_history_bytes && site_->history().memory_bytes() > *max_history_bytes;
     if (!is_history_full && site_->journal().bytes() <= deps_.settings.sites.journal_bytes)

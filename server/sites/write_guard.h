@@ -40,6 +40,7 @@ class WriteGuard {
     [[nodiscard]] Status check_step(const Footprint::Step& step, bool must_finish) const;
     [[nodiscard]] bool refuses_reads() const;
     [[nodiscard]] Error not_serving() const;
+    [[nodiscard]] Error not_shared_yet(Bytes key) const;
     [[nodiscard]] bool allows_conditions(const Footprint::Step& step) const;
     [[nodiscard]] Status check_write(const Footprint::Step& step, bool must_finish) const;
     [[nodiscard]] Status check_transaction_memory(Footprint& footprint) const;

@@ -106,6 +106,29 @@ def test_only_the_restored_site_must_rejoin(start):
     assert us("INCR", "s:n") == 3
 
 
+def test_a_restored_site_does_not_pass_its_fork_to_a_site_that_lags(start):
+    eu, us, ap = group = form_group(start, 3)
+    directory, backup = us.server.file("appendonlydir"), us.server.file("backup")
+    group.partition(ap)
+    us.kill(signal.SIGTERM)
+    shutil.copytree(directory, backup)
+    us.restart()
+    us.run("INCR s:n")
+    group.converge(eu, us)
+    us.kill(signal.SIGTERM)
+    shutil.rmtree(directory)
+    os.rename(backup, directory)
+    for proxy in ap.proxies[us] + us.proxies[ap]:
+        proxy.reconnect()
+    us.restart()
+    wait_service(us, "must_rejoin")
+    ap.wait_link(us, "stopped")
+    group.heal()
+    assert group.converge(eu, ap)[b"s:n"].value == b"1"
+    rejoin(us, eu)
+    group.wait_links()
+
+
 def test_a_site_serves_again_if_the_one_that_removed_it_is_removed(start):
     eu, us, ap = group = form_group(start, 3)
     group.partition()
@@ -124,15 +147,17 @@ def test_an_emptied_site_learns_that_it_was_a_member(start, remedy):
         restart_without_data(us)
         enable(us.server)
         assert us("SET", "local", 0) == "OK" and not is_ready(us.server)
+        us.run("SET s:early 1")
         us.restart()
         assert us.info()["service"] == "catching_up"
     wait_for(lambda: us.info()["state"] == "joining")
+    assert unsent(us) == {b"s:early"}
     with group.partitioned():
         us.restart()
         assert [code(us(*words)) for words in (["INCR", "s:n"], ["GET", "s:n"])] == ["REJOIN"] * 2
         assert us("SET", "local", 1) == "OK" and us.info()["service"] == "must_rejoin"
     if remedy == "join":
-        assert "SITE FORGET us" in us("SITE", "JOIN", "eu")
+        assert "has keys" in us("SITE", "JOIN", "eu") and "SITE FORGET us" in us("SITE", "JOIN", "eu", "DISCARD")
         rejoin(us, eu)
         assert us("INCR", "s:n") == 101
         return
@@ -341,6 +366,43 @@ def test_the_correction_of_a_clock_that_was_slow_at_the_start_is_followed(start)
         next_millisecond()
         us.run("SET s:k newer")
     assert group.converge()[b"s:k"].value == b"newer"
+
+
+def test_a_clock_that_is_ahead_at_the_start_does_no_lasting_harm(start):
+    group, clock = SiteGroup(start), Clock()
+    eu, us = group.add(), group.add(surroundings=[clock])
+    group.form()
+    us.kill(signal.SIGTERM)
+    clock.jump(3600)
+    us.restart()
+    enable(us.server)
+    wait_for(lambda: us("SET", "s:during", 1) == "OK")
+    assert "site_clock_jumped" in problems(us.server)
+    wait_for(lambda: eu("EXISTS", "s:during"))
+    clock.jump(-3600)
+    wait_for(lambda: "site_clock_jumped" not in problems(us.server))
+    with group.partitioned():
+        us.run("SET s:deleted 1")
+        next_millisecond()
+        eu.run("DEL s:deleted")
+    assert set(group.converge()) == {b"s:during"}
+
+
+@pytest.mark.parametrize("returning", [1, 2], ids=["alone", "with another site"])
+def test_after_a_long_downtime_the_stamps_follow_the_clock(start, returning):
+    group, clocks = SiteGroup(start), [Clock() for _ in range(3)]
+    for clock in clocks:
+        group.add(surroundings=[clock])
+    group.form()
+    for site, clock in zip(group, clocks):
+        site.kill(signal.SIGTERM)
+        clock.jump(3600)
+    for site in group[:returning]:
+        site.restart()
+    for site in group[:returning]:
+        enable(site.server)
+        wait_for(lambda: site("SET", "s:k", site.name) == "OK")
+        wait_for(lambda: "site_clock_jumped" not in problems(site.server))
 
 
 def test_a_jump_of_all_clocks_is_followed(start):

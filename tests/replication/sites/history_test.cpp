@@ -54,6 +54,25 @@ TEST_CASE("site cell history: the oldest cells are dropped first, and later incr
     CHECK(history.find("b")->increments.sum() == 7);
 }
 
+TEST_CASE("site cell history: it matches a map, as a list and with an index") {
+    Random random{Catch::rngSeed()};
+    const std::uint64_t names = GENERATE(3U, 8U, 9U, 40U);
+    CellHistory history;
+    std::map<std::string, Stamp> model;
+    for (Time time = 1; time < 2000; ++time) {
+        const std::string name = std::to_string(random.below(names));
+        history.update(name, [&](auto& cell) { cell.put = model[name] = {time, 1}; });
+        if (random.below(20) != 0) continue;
+        const Stamp limit{time - random.below(std::min<Time>(time, names)), 1};
+        const std::size_t dropped = std::erase_if(model, [&](const auto& one) { return one.second <= limit; });
+        REQUIRE(history.drop_through(limit, names, [](Bytes /*name*/, const auto& /*cell*/) {}) == dropped);
+        std::map<std::string, Stamp> cells;
+        history.each([&](Bytes one, const auto& cell) { cells[std::string{one}] = cell.put; });
+        REQUIRE(cells == model);
+        for (const auto& [one, put] : model) REQUIRE(history.find(one)->put == put);
+    }
+}
+
 TEST_CASE("site history: a large collection is pruned in steps") {
     const Time stable = GENERATE(Time{999}, Time{1000});
     History history;

@@ -40,7 +40,7 @@ UnixMs Clients::draw_expiry(UnixMs now_ms) { return run_.one_in(3) ? kNoExpiry :
 Keys Clients::make_initial_keys() {
     Keys keys;
     for (std::size_t key = 0; key < key_count_; ++key) {
-        if (run_.one_in(2)) continue;
+        if (run_.one_in(2) || (run_.adds_prefixes && key != 0)) continue;
         run_.count("keys before the group");
         const CellType type = usual_types_[key];
         keys[key] = {.type = type, .expiry_ms = draw_expiry(run_.now_ms)};
@@ -60,6 +60,7 @@ void Clients::send_request(Node& node) {
 
 void Clients::run_command(Node& node) {
     const Bytes key = kKeyNames[run_.random.below(key_count_)];
+    if (!node.may_write(key)) return;
     node.expire_before_write(key);
     const Value& value = node.keys()[index_of(key)];
     if (run_.one_in(deletion_period_)) {

@@ -39,6 +39,7 @@ constexpr Control kControls[] = {
     {"own-join", Rule::own_join, Check::link},                    // 8: only known sites may deliver a join
     {"repeated-forget", Rule::repeated_forget, Check::link},      // 8: a forgotten site is removed at once
     {"unsent-list", Rule::unsent_list, Check::unsent},            // 4: SITE UNSENT begins at the own frontier
+    {"all-answers", Rule::all_answers, Check::link},              // 9: a site uses a prefix once it has agreed
 };
 
 using Options = std::map<Bytes, std::uint64_t>;
@@ -52,6 +53,7 @@ std::optional<Violation> run_seed(const Options& options, std::uint64_t seed, co
             .without = control != nullptr ? control->rule : Rule::none,
             .uses_sorted_run = control == nullptr || control->fails != Check::equality,
             .is_short_of_memory = control == nullptr && seed % 4 == 3,
+            .adds_prefixes = control == nullptr ? seed % 5 == 2 : control->rule == Rule::all_answers,
             .is_traced = options.at("--seed") != 0};
     try {
         World world{run};

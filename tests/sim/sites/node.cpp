@@ -12,7 +12,7 @@ namespace keel::sites::sim {
 
 void Node::create(SiteId id, Bytes name) {
     std::string part = make_part(PartKind::group);
-    Group{id, name, {"k"}, time_of(now_ms())}.encode(part, id);
+    Group{id, name, {run_.adds_prefixes ? "k0" : "k"}, time_of(now_ms())}.encode(part, id);
     start({part}, {1, ledger_.initial(), {}, {}});
 }
 
@@ -99,6 +99,30 @@ void Node::heartbeat() {
     for (const Member& member : group().members()) {
         if (!member.is_active()) const_cast<Member&>(member).state = Member::State::removed;
     }
+}
+
+bool Node::may_write(Bytes key) const {
+    const auto is_agreed = [&](const Proposal& one) {
+        return key.starts_with(one.prefix) && one.has_agreed(self().id);
+    };
+    return group().shares(key) ||
+           (run_.without == Rule::all_answers && std::ranges::any_of(group().proposals(), is_agreed));
+}
+
+void Node::propose(Bytes prefix) {
+    if (group().proposals().size() < 2 && site_->propose(prefix, now_ms())) commit();
+}
+
+void Node::answer_proposals(bool objects) {
+    while (const Proposal* const proposal = site_->open_proposal()) {
+        if (proposal->has_agreed(self().id)) {
+            site_->decide(*proposal, now_ms());
+            continue;
+        }
+        if (objects) run_.count("objections to a prefix");
+        site_->answer(proposal->stamp, objects ? "it has local keys" : "", now_ms());
+    }
+    commit();
 }
 
 void Node::commit() {

@@ -41,6 +41,9 @@ class Node {
     void commit();
     void expire_keys();
     void heartbeat();
+    [[nodiscard]] bool may_write(Bytes key) const;
+    void propose(Bytes prefix);
+    void answer_proposals(bool objects);
     Status merge_next(Receiver& receiver);
 
     void request_fsync() { requested_ = checkpoint(); }

@@ -38,6 +38,7 @@ enum class Rule : std::uint8_t {
     repeated_forget,
     own_join,
     unsent_list,
+    all_answers,
 };
 
 // The invariants in world.h.
@@ -53,7 +54,8 @@ enum class Check : std::uint8_t {
     cleanup,
     load,
     unsent,
-    rejoin
+    rejoin,
+    prefixes
 };
 
 struct Violation : std::runtime_error {
@@ -108,6 +110,8 @@ inline constexpr auto kEvents = std::to_array<Bytes>({"groups of 2",
                                                       "removals",
                                                       "concurrent removals",
                                                       "mutual removals",
+                                                      "prefixes added",
+                                                      "objections to a prefix",
                                                       "restores",
                                                       "links stopped after a restore",
                                                       "equal pairs after the faults"});
@@ -136,6 +140,7 @@ struct Run {
     Rule without = Rule::none;
     bool uses_sorted_run = true;
     bool is_short_of_memory = false;
+    bool adds_prefixes = false;
     bool is_traced = false;
     std::vector<std::string> restored{};  // names of sites
     UnixMs now_ms = 1'000'000;

@@ -72,6 +72,10 @@ void World::run_steps(int steps) {
 }
 
 void World::step(Node& node, Node& other) {
+    if (run_.adds_prefixes && run_.one_in(6)) node.answer_proposals(run_.one_in(20));
+    if (run_.adds_prefixes && run_.one_in(40)) {
+        if (const Bytes key = run_.pick(kKeyNames); !node.group().shares(key)) node.propose(key);
+    }
     const int choice = run_.below(100);
     if (choice < 25) return clients_.send_request(node);
     if (choice < 33) return node.heartbeat();
@@ -194,6 +198,7 @@ void World::finish() {
     // One round each repeats the forgets, passes the TTLs, expires the keys, advances the frontiers and announces them.
     for (int round = 0; round < 5; ++round) {
         for (Node* const node : active_nodes()) {
+            node->answer_proposals(false);
             node->expire_keys();
             node->heartbeat();
         }
@@ -270,6 +275,9 @@ void World::check_equality() {
             };
             if (a->known() != b->known() || !std::ranges::equal(a->keys(), b->keys(), is_same))
                 throw Violation{Check::equality, fmt::format("sites {} and {} differ", a->self().id, b->self().id)};
+            const auto is_equally_shared = [&](Bytes key) { return a->group().shares(key) == b->group().shares(key); };
+            if (!std::ranges::all_of(kKeyNames, is_equally_shared))
+                throw Violation{Check::prefixes, fmt::format("site {} shares other keys", a->self().id)};
             run_.count("equal pairs after the faults");
         }
     }
@@ -282,6 +290,8 @@ void World::check_cleanup(Node& node) const {
     while (node.site().has_garbage()) node.site().collect_garbage();
     require(node.site().history().key_count() == 0 && node.site().history().memory_bytes() == 0, "a history");
     require(node.group().restarts().empty(), "restarts");
+    require(node.group().proposals().empty(), "a proposal");
+    run_.count("prefixes added", node.group().prefixes().size() - 1);
     require(!clients_.is_journal_full(node), "a full journal");
     for (const Member& member : node.group().members())
         require(member.state != Member::State::leaving, "a leaving site");

@@ -17,6 +17,7 @@
 //  10. A new site reaches a site that it knows without its sponsor, unless a site has been forgotten or restored.
 //  11. A write that a site has acknowledged has reached all its members, or the site lists it as unsent.
 //  12. A site is told to rejoin only after its removal, or its own restore.
+//  13. Sites with working links end with the same prefixes, and without a proposal.
 #pragma once
 
 #include "tests/sim/sites/clients.h"
