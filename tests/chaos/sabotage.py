@@ -6,11 +6,12 @@ import signal
 from chaos_harness import checks, replies, time_limits, violation
 from chaos_harness.actions.migration import checked_migration
 from chaos_harness.actions.registry import action
+from chaos_harness.actions.sites import remove_and_rejoin
 from chaos_harness.cluster import slot_of
 from chaos_harness.consistency.connection import encode
 from chaos_harness.queries.dataset import INDEXES
 from chaos_harness.queries.suite import FAULTLESS_ACTIONS
-from chaos_harness.sites.clients import STRING_COUNTER, TRANSFER_KEYS
+from chaos_harness.sites.clients import DELIVERY_KEY, STRING_COUNTER, TRANSFER_KEYS
 from chaos_harness.sites.group import PREFIX
 from chaos_harness.workload import TAGS
 
@@ -242,9 +243,18 @@ def diverge_site(step):
 
 @action(lossless=True, weight=0)
 def stop_link(step):
-    """Leave a clock an hour ahead."""
-    step.site_group.clocks[step.deployment.shards[-1].primary].set_offset(3600)
+    """Restart a server with a clock that is too little ahead to be checked, but enough to stop its links."""
+    node = step.deployment.shards[-1].primary
+    node.stop()
+    step.site_group.clocks[node].set_offset(40)
+    node.start()
     violation.PATIENCE = 10
+
+
+@action(lossless=False, weight=0)
+def omit_unsent_keys(step):
+    """Remove a site, whose list of unsent keys is incomplete."""
+    remove_and_rejoin(step, lambda key: not (key.startswith(DELIVERY_KEY) and key.endswith(tuple("02468"))))
 
 
 @action(lossless=True, weight=0)

@@ -21,11 +21,16 @@ def test_short(chaos):
 
 
 def test_long(chaos, drawn_seeds):
-    assert chaos("--sites", "--seeds", drawn_seeds(6), "--steps", 8, "--parallel", 3)[0] == 0
+    assert chaos("--sites", "--seeds", drawn_seeds(6), "--steps", 10, "--parallel", 3)[0] == 0
+
+
+def test_upgrade(chaos, older_server):
+    assert chaos("--sites", "--seeds", "1-3", "--parallel", 3, "--upgrade-from", older_server("b2a4c412"))[0] == 0
 
 
 @pytest.mark.parametrize("action, check", [
     ("repeat_increments", Check.INCREMENTS),
+    ("omit_unsent_keys", Check.DELIVERY),
     ("split_transaction", Check.TRANSACTIONS),
     ("diverge_site", Check.SITES),
     ("stop_link", Check.LINKS),

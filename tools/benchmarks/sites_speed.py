@@ -9,6 +9,8 @@ catch-up    both sites take a million writes during a partition. The times count
             an open-loop client sends --rate GETs and SETs of shared keys per second to the first site.
 absent      one site takes --writes SETs during a partition, and restarts before the other one catches up.
             A day at 1,000 writes per second is --writes 86400000.
+sessions    one site is away while the other, with a maxmemory of 32 MB, takes ten times as much in sessions of 4 KB that
+            expire after a second, at half of --rate. Each is followed by a write to a local key.
 
 Values are 8 random numbers of 12 digits, from the range of the keys. The loads and AOF rewrites run on the last core, which
 on a machine with two cores is also that of the second site. It needs redis-benchmark, and $TMPDIR on a disk.
@@ -149,7 +151,31 @@ def measure_absent(options: argparse.Namespace) -> None:
         print_markdown_table(header, [restarted, sizes("after the catch-up", pair.eu), sizes("the site that was absent", pair.us)])
 
 
-PARTS = {"cpu": measure_cpu, "visibility": measure_visibility, "catch-up": measure_catch_up, "absent": measure_absent}
+def measure_sessions(options: argparse.Namespace) -> None:
+    limit, value, errors, peak = 32 << 20, os.urandom(2048).hex(), 0, 0
+    with ExitStack() as stack:
+        pair, count = SitePair(stack, options.server), scaled(options, 10 * limit // len(value))
+        expect("+OK", pair.eu.port, "CONFIG", "SET", "maxmemory", limit)
+        pair.us.stop()
+        began = time.monotonic()
+        for i in range(count):
+            time.sleep(max(0, began + 2 * i / options.rate - time.monotonic()))
+            requests: list[Request] = [("SET", f"key:{i}", value, "PX", 1000), ("INCR", "local")]
+            errors += sum(call(pair.eu.port, *request).startswith("-") for request in requests)
+            if i % 100 == 0:
+                peak = max(peak, pair.eu.number("memory", "used_memory") - pair.eu.number("memory", "mem_not_counted_for_evict"))
+        seconds, resident = time.monotonic() - began, pair.eu.peak_resident_bytes()
+        pair.us.respawn()
+        pair.us.wait_until_ready()
+        pair.connect()
+        pair.settle()
+        pair.check_digests()
+    print_markdown_table(["sessions", "seconds", "errors", "peak data, MB", "peak resident, MB"],
+                         [[str(count), "%.0f" % seconds, str(errors), "%.1f" % (peak / 2 ** 20), "%.0f" % (resident / 2 ** 20)]])
+
+
+PARTS = {"cpu": measure_cpu, "visibility": measure_visibility, "catch-up": measure_catch_up, "absent": measure_absent,
+         "sessions": measure_sessions}
 
 
 def main(arguments: list[str]) -> int:

@@ -112,10 +112,11 @@ def make_plans(arguments: argparse.Namespace) -> Sequence[Plan | KubernetesPlan]
     if arguments.kubernetes_from and not arguments.kubernetes:
         raise ValueError("--kubernetes-from needs --kubernetes")
     if arguments.sites:
-        if not keel or any((*modes, arguments.namespaces, arguments.queries, arguments.ioredis)) or \
+        other_modes = arguments.consistency, arguments.migrations, arguments.control, arguments.kubernetes
+        if not keel or any((*other_modes, arguments.namespaces, arguments.queries, arguments.ioredis)) or \
                 fixed.keys() & {*CONSISTENCY_CHOICES, *NAMESPACE_CHOICES}:
-            raise ValueError("--sites needs the current keel-server on every node, and takes no other mode or its options")
-        return [make_site_plan(seed, fixed, arguments.actions, arguments.steps) for seed in arguments.seeds]
+            raise ValueError("--sites needs keel-server, and takes no other mode or its options, except --upgrade-from")
+        return [make_site_plan(seed, fixed, arguments.actions, arguments.steps, bool(arguments.upgrade_from)) for seed in arguments.seeds]
     if fixed.keys() & SITE_CHOICES.keys():
         raise ValueError(f"the options {', '.join(SITE_CHOICES)} need --sites")
     if arguments.queries:

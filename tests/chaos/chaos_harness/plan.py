@@ -20,8 +20,10 @@ SITE_FAULTS = [
     ["kill_primary", "pause_primary", "partition_primary", "planned_failover", "restart_primary", "block_connections_to_primary",
      "full_primary_disk", "hung_primary_disk", "replica_fails_in_resync"],
     ["site_power_loss", "power_loss_in_partition", "power_loss"],
-    ["jump_clocks", "exceed_clock_skew", "delay_sites"],
+    ["jump_clocks", "exceed_clock_skew", "delay_sites", "start_with_wrong_clock"],
+    ["remove_site", "restart_site_empty", "fill_site", "add_prefix"],
 ]
+SITE_UPGRADE = ["upgrade_site", "fail_over_in_partition", "upgrade_site", "power_loss_in_partition", "upgrade_site", "add_prefix"]
 CONTROL_ACTIONS = {"replica-reads": ["partition_replica_from_primary"], "wait": ["partition_primary"]}
 
 
@@ -88,9 +90,10 @@ def make_query_plan(seed: int, fixed: dict[str, str], names: list[str], steps: i
     return _plan(seed, options, names or _alternate(random.Random(f"{seed}/queries"), options, steps, RESHARDS))
 
 
-def make_site_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int) -> Plan:
-    """Partitions, faults within a site, power losses and faults of time alternate. Consecutive seeds cycle through each kind."""
+def make_site_plan(seed: int, fixed: dict[str, str], names: list[str], steps: int, upgrade: bool) -> Plan:
+    """The kinds of SITE_FAULTS alternate. Consecutive seeds cycle through each kind."""
     options = choose_site_options(seed, fixed)
+    names = names or (SITE_UPGRADE if upgrade else [])
     kinds = zip(range(steps), itertools.cycle(SITE_FAULTS))
     drawn = [kind[(seed + seed // 9 + step // len(SITE_FAULTS)) % len(kind)] for step, kind in kinds]
     return _plan(seed, options, names or drawn + (["spill_journals"] if ACTIONS["spill_journals"].applies(options) else []))

@@ -147,7 +147,8 @@ class Run:
         self._resume_clients()
         self._workload.await_progress()
         self._ledger.mark_replicated(deployment.await_replication)
-        step = Step(deployment, self._workload, rng, self._server, action.lossless, self._consistency, self._snapshots, self._replies)
+        step = Step(deployment, self._workload, rng, self._server, action.lossless, self._consistency, self._snapshots, self._replies,
+                    self._sites)
         with self._replies.running():
             with self._snapshots.running():
                 action.run(step)

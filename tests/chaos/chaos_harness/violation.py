@@ -31,6 +31,7 @@ class Check(enum.Enum):
     INDEXES = "all nodes have the indexes that were created and not dropped"
     SITES = "all servers of all sites have the same shared keys"
     INCREMENTS = "a confirmed increment counts once, and no other more often"
+    DELIVERY = "a write that a ready site acknowledged reaches all sites, or is listed as lost"
     TRANSACTIONS = "every site shows a transaction whole or not at all"
     LINKS = "the links between sites report a fault, and are up after it"
     HISTORY = "connected sites drop their history and their expired keys"

@@ -19,6 +19,7 @@ from ..options import Options
 from ..replies import ReplyWatch
 from ..sentinel_group import SentinelGroup
 from ..sites.group import SiteGroup
+from ..sites.suite import SiteSuite
 from ..snapshot_load import SnapshotLoad
 from ..time_limits import Failure
 from ..workload import Workload
@@ -34,6 +35,7 @@ class Step:
     consistency: ConsistencySuite | None
     snapshots: SnapshotLoad
     replies: ReplyWatch
+    sites: SiteSuite | None
     max_promise: Promise = Promise.ACKNOWLEDGED
     points_until_crash: int = 0
 

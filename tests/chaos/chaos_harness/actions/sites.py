@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Faults between sites and of whole sites. Only --sites selects them."""
 import contextlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from .. import config
 from ..deployment import Shard
@@ -9,9 +9,10 @@ from ..ledger import Promise
 from ..options import Options
 from ..sites.group import PREFIX, hosts, links_of
 from ..time_limits import Failure
-from ..violation import Check, Violation, require
+from ..violation import Check, CommandFailed, Violation, require
 from .faults import cut_power, outage
 from .registry import Step, action
+from .upgrade import upgrade_node
 
 MARKER = PREFIX + "marker"
 EXCESSIVE_OFFSET_SECONDS = 12
@@ -29,6 +30,24 @@ def _write_marker(step: Step, site: Shard) -> str:
     marker = str(step.rng.random())
     site.primary.insist("SADD", MARKER, marker)
     return marker
+
+
+def _await_delivery(step: Step, sender: Shard) -> None:
+    marker = _write_marker(step, sender)
+    for site in step.site_group.others(sender):
+        require(Check.SITES, lambda: None if site.primary.call("SISMEMBER", MARKER, marker) else f"{site.primary} lacks a write")
+
+
+def _await_service(site: Shard, state: str) -> None:
+    require(Check.LINKS, lambda: None if site.primary.info("sites")["site_service"] == state else f"{site.primary} is not {state}")
+
+
+def _refusal(site: Shard, *command: str) -> str:
+    try:
+        site.primary.call(*command)
+    except CommandFailed as error:
+        return str(error)
+    return ""
 
 
 def _await_link(site: Shard, *texts: str) -> None:
@@ -142,16 +161,120 @@ def jump_clocks(step: Step) -> None:
 
 @site_action
 def exceed_clock_skew(step: Step) -> None:
-    """Set the clocks of a site far ahead. Its links must stop with that cause, and resume after the correction."""
+    """Step the clocks of a site far ahead. Its writes must keep arriving."""
     group = step.site_group
     site = step.rng.choice(group.shards)
     step.note(f"site {group.name_of(site)} is {EXCESSIVE_OFFSET_SECONDS} s ahead")
     for node in site.members:
         group.clocks[node].set_offset(EXCESSIVE_OFFSET_SECONDS)
-    for other in group.others(site):
-        _await_link(other, "link=stopped", "site-max-clock-skew")
-    step.workload.await_progress()
+    step.workload.await_progress(20)
+    _await_delivery(step, site)
     group.skew_clocks(step.rng)
+
+
+@site_action
+def start_with_wrong_clock(step: Step) -> None:
+    """Restart the third site with clocks that are an hour ahead. Its writes must arrive, also after the correction."""
+    group, site = step.site_group, step.deployment.shards[-1]
+    with step.workload.paused():  # the TTLs of its clients would last for that hour
+        for node in [*site.replicas, site.primary]:
+            node.stop()
+        for node in site.members:
+            group.clocks[node].set_offset(3600)
+            node.start()
+        site.primary = group.await_writes(site, Failure.POWER_LOSS)
+        _await_delivery(step, site)
+        group.skew_clocks(step.rng)
+
+
+def remove_and_rejoin(step: Step, is_reported: Callable[[str], bool]) -> None:
+    group = step.site_group
+    site, member = step.rng.sample(group.shards, 2)
+    group.refusals = frozenset({"REJOIN"})
+    with _partitioned(step, site):
+        step.note(f"SITE FORGET {group.name_of(site)} at {member.primary}")
+        member.primary.call("SITE", "FORGET", group.name_of(site))
+    _await_service(site, "must_rejoin")
+    listed, cursor = set(), None
+    while cursor != "0":
+        cursor, keys = site.primary.call("SITE", "UNSENT", cursor or 0)
+        listed.update(filter(is_reported, keys))
+    assert step.sites
+    with step.workload.paused():
+        step.sites.allow_loss(group.name_of(site), listed)
+    site.primary.insist("SITE", "JOIN", group.name_of(member), "DISCARD")
+
+
+@site_action
+def remove_site(step: Step) -> None:
+    """Remove a partitioned site while it takes writes. It must list those that it loses by joining again."""
+    remove_and_rejoin(step, lambda key: True)
+
+
+@site_action
+def restart_site_empty(step: Step) -> None:
+    """Restart the third site without its data, at first in a partition. It must not be ready until it has joined again."""
+    group, site = step.site_group, step.deployment.shards[-1]
+    group.refusals = frozenset({"REJOIN"})
+    with step.workload.paused():
+        _await_delivery(step, site)  # nothing can list what is erased
+        step.note(f"erase site {group.name_of(site)}")
+        for node in [*site.replicas, site.primary]:
+            node.stop()
+            node.volume.erase()
+        group.isolate(*site.members)
+        group.start_empty(site)
+    step.linger(2, 4)
+    group.network.heal()
+    _await_service(site, "must_rejoin")
+    member = step.rng.choice(group.others(site))
+    member.primary.call("SITE", "FORGET", group.name_of(site))
+    site.primary.insist("SITE", "JOIN", group.name_of(member))
+
+
+@site_action
+def fill_site(step: Step) -> None:
+    """Lower the maxmemory of a site below its data during a partition. Afterwards the others must get SITEFULL."""
+    group, site = step.site_group, step.rng.choice(step.deployment.shards[1:])  # the first one has local clients
+    group.refusals = frozenset({"OOM", "SITEFULL"})
+    group.isolate(*site.members)
+    step.workload.await_progress()
+    step.note(f"site {group.name_of(site)} is full")
+    site.primary.call("CONFIG", "SET", "maxmemory", 1)
+    step.linger(1, 3)
+    group.network.heal()
+    for other in group.others(site):
+        require(Check.COMMAND, lambda: None if "SITEFULL" in _refusal(other, "SADD", MARKER, "full") else f"{other.primary} takes writes")
+    site.primary.call("CONFIG", "SET", "maxmemory", 0)
+
+
+@site_action
+def add_prefix(step: Step) -> None:
+    """Add a prefix, and kill a primary at once. The writes of each site must then reach all servers."""
+    group, prefix = step.site_group, f"added{step.rng.randrange(10 ** 9)}:"
+    step.rng.choice(group.shards).primary.insist("SITE", "SHARE", prefix)
+    victim = step.any_shard()
+    with outage(step, "kill", victim.primary):
+        step.replace_primary(victim)
+    for site in group.shards:
+        site.primary.insist("SADD", prefix + "sites", group.name_of(site))
+    for node in group.servers:
+        require(Check.SITES, lambda: None if node.call("SCARD", prefix + "sites") == len(group.shards) else f"{node} lacks a member")
+
+
+@action(lossless=True, when=_has_sites, weight=0)
+def upgrade_site(step: Step) -> None:
+    """Upgrade the servers of one site. Until all are upgraded, no prefix can be added."""
+    def is_older(site: Shard) -> bool:
+        return site.primary.binary != step.server
+    sites = step.deployment.shards
+    site = step.rng.choice(list(filter(is_older, sites)))
+    if site.replicas:
+        step.roll(site, lambda node: upgrade_node(step, node))
+    else:
+        upgrade_node(step, site.primary)
+    if any(map(is_older, sites)):
+        require(Check.COMMAND, lambda: None if "older version" in _refusal(site, "SITE", "SHARE", "early:") else "SITE SHARE is accepted")
 
 
 @action(lossless=False, when=lambda options: bool(options.sites and options.sites.spills), weight=0)

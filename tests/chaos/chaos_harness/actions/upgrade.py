@@ -4,7 +4,7 @@ from ..node import Node
 from .registry import Step, action
 
 
-def _upgrade(step: Step, node: Node) -> None:
+def upgrade_node(step: Step, node: Node) -> None:
     if node.binary != step.server:
         step.note(f"upgrade {node}")
         node.stop()
@@ -17,13 +17,13 @@ def _upgrade(step: Step, node: Node) -> None:
 def upgrade_some(step: Step) -> None:
     """Upgrade one Sentinel, and one replica of each shard."""
     for node in step.deployment.sentinels[:1] + [step.rng.choice(shard.replicas) for shard in step.deployment.shards]:
-        _upgrade(step, node)
+        upgrade_node(step, node)
 
 
 @action(lossless=True, weight=0)
 def upgrade_rest(step: Step) -> None:
     """Upgrade all other nodes, each primary after a planned failover."""
     for sentinel in step.deployment.sentinels:
-        _upgrade(step, sentinel)
+        upgrade_node(step, sentinel)
     for shard in step.deployment.shards:
-        step.roll(shard, lambda node: _upgrade(step, node))
+        step.roll(shard, lambda node: upgrade_node(step, node))

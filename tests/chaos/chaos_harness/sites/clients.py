@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""The clients of one site. They try its members in turn, and never repeat a request."""
+"""The clients of one site. They try its members in turn, use only a ready one, and never repeat a request."""
 import abc
 import itertools
 import random
@@ -9,12 +9,15 @@ from .. import config
 from ..clients import TIMEOUT_SECONDS, Command
 from ..consistency.connection import REFUSALS, Connection, ServerError
 from ..driver import Driver
-from ..violation import Check, Violation
+from ..node import Node
+from ..violation import Check, CommandFailed, Violation
+from .deliveries import Deliveries
 from .group import NAMES, PREFIX, SiteGroup
 from .increments import Increments, Outcome
 
 STRING_COUNTER = PREFIX + "counter:"  # the even counters
 HASH_COUNTERS = PREFIX + "counters"  # the odd ones
+DELIVERY_KEY = PREFIX + "delivery:"
 LONG_TTL_MS = 86_400_000
 KEY_LIFE_SECONDS = 2  # then writers move to new keys, so that later writes do not hide a wrong merge
 TRANSFER_KEYS = [PREFIX + "transfer:" + name for name in ("string", "hash", "set", "zset", "first", "last")]
@@ -22,6 +25,16 @@ TRANSFER_KEYS = [PREFIX + "transfer:" + name for name in ("string", "hash", "set
 
 def transaction(commands: list[Command]) -> list[Command]:
     return [("MULTI",), *commands, ("EXEC",)]
+
+
+def counter_key(counter: int) -> str:
+    return HASH_COUNTERS if counter % 2 else f"{STRING_COUNTER}{counter}"
+
+
+def is_ready(node: Node) -> bool:
+    """Version 0.2.0 has no service state."""
+    info = node.call_on_new_connection(TIMEOUT_SECONDS, "INFO", "sites")
+    return "site_service:" not in info or "site_service:serving" in info
 
 
 class SiteClient(Driver):
@@ -40,12 +53,15 @@ class SiteClient(Driver):
         node = members[self._member % len(members)]
         try:
             setup: list[Command] = [("AUTH", "app", config.PASSWORD)] if options.acl else []
-            self._connection = self._connection or Connection(options, node.address, TIMEOUT_SECONDS, setup)
+            if not self._connection:
+                self._connection = Connection(options, node.address, TIMEOUT_SECONDS, setup)
+                if not is_ready(node):
+                    raise OSError("the site is not ready")
             self.request(self._connection)
             return True
-        except (OSError, ServerError) as error:
+        except (OSError, CommandFailed, ServerError) as error:
             self.last_error = f"{type(self).__name__} at {node}: {error!r}"
-            if isinstance(error, ServerError) and not error.expected:
+            if isinstance(error, ServerError) and not error.expected and error.code not in self._group.refusals:
                 raise Violation(Check.CLIENTS, self.last_error) from None
             return False
 
@@ -55,9 +71,30 @@ class SiteClient(Driver):
         self._connection = None
         self._member += 1
 
+    def write_durably(self, connection: Connection, *command: str | int) -> bool:
+        """Whether the site has confirmed it: at STRONG, or by WAITAOF on a server without voters, which has no levels."""
+        if self._group.has_voters(self._group.shards[self._site]):
+            connection.call("CONSISTENCY", "STRONG", *command)
+            return True
+        connection.call(*command)
+        return bool(connection.call("WAITAOF", 1, 0, 1000)[0] == 1)
+
+
+class DeliveryWriter(SiteClient):
+    _ids = itertools.count()
+
+    def __init__(self, group: SiteGroup, site: int, seed: int, deliveries: Deliveries) -> None:
+        super().__init__(group, site, seed, 0.08)
+        self._deliveries = deliveries
+
+    def request(self, connection: Connection) -> None:
+        key = f"{DELIVERY_KEY}{NAMES[self._site]}:{next(self._ids)}"
+        if self.write_durably(connection, "SET", key, 1):
+            self._deliveries.acknowledged.add(key)
+
 
 class Incrementer(SiteClient):
-    """Most of its increments are STRONG. A server without voters has no levels, so WAITAOF confirms them there."""
+    """It asks for a confirmation of most of its increments."""
 
     def __init__(self, group: SiteGroup, site: int, seed: int, increments: Increments) -> None:
         super().__init__(group, site, seed)
@@ -65,17 +102,17 @@ class Incrementer(SiteClient):
 
     def request(self, connection: Connection) -> None:
         one = self._increments.begin(NAMES[self._site])
-        command = ["HINCRBY", HASH_COUNTERS, str(one.counter)] if one.counter % 2 else ["INCRBY", f"{STRING_COUNTER}{one.counter}"]
-        confirms = self.rng.random() < 0.8
-        level = ["CONSISTENCY", "STRONG"] if confirms and self._group.has_voters(self._group.shards[self._site]) else []
+        key = counter_key(one.counter)
+        command = ["HINCRBY", key, str(one.counter)] if key == HASH_COUNTERS else ["INCRBY", key]
         try:
-            connection.call(*level, *command, one.amount)
+            if self.rng.random() >= 0.8:
+                connection.call(*command, one.amount)
+            elif self.write_durably(connection, *command, one.amount):
+                one.outcome = Outcome.CONFIRMED
         except ServerError as error:
-            if error.code in REFUSALS:
+            if error.code in REFUSALS | self._group.refusals:
                 one.outcome = Outcome.REFUSED
             raise
-        if confirms and (level or connection.call("WAITAOF", 1, 0, 1000)[0] == 1):
-            one.outcome = Outcome.CONFIRMED
 
 
 class ConflictWriter(SiteClient):

@@ -33,6 +33,8 @@ def links_of(node: Node) -> list[str]:
 
 
 class SiteGroup(VoterGroup):
+    refusals: frozenset[str] = frozenset()  # error codes that only the present step explains
+
     def create(self) -> None:
         assert self.options.sites
         for size in 3, 3, (3 if self.options.sites.third == "voters" else 1):
@@ -43,14 +45,17 @@ class SiteGroup(VoterGroup):
             clock.set_offset(offset)
         self.delay = self.network.delay_between([hosts(site) for site in self.shards], self.options.sites.delay_ms / 1000)
         for site in self.shards:
-            site.primary.write_config(self.template(site.primary))
-            site.primary.start()
-            for node in site.replicas:
-                self.join(node, site)
+            self.start_empty(site)
         self.settle()
         self.shards[0].primary.call("SITE", "CREATE", PREFIX)
         for source, site in itertools.pairwise(self.shards):
             site.primary.call("SITE", "JOIN", self.name_of(source))
+
+    def start_empty(self, site: Shard) -> None:
+        site.primary.write_config(self.template(site.primary))
+        site.primary.start()
+        for node in site.replicas:
+            self.join(node, site)
 
     def template(self, node: Node) -> list[str]:
         own = next(site for site in self.shards if node in site.members)

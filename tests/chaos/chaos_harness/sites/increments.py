@@ -7,7 +7,7 @@ often its increment was applied.
 import dataclasses
 import enum
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from ..violation import Check, Violation
 
@@ -41,6 +41,12 @@ class Increments:
             counter, digit = divmod(len(self._all), DIGITS)
             self._all.append(Increment(site, counter, BASE ** digit))
             return self._all[-1]
+
+    def allow_loss(self, site: str, is_listed: Callable[[int], bool]) -> None:
+        """Of that site's increments of the counters that SITE UNSENT has listed."""
+        for one in self._all:
+            if one.site == site and one.outcome is Outcome.CONFIRMED and not one.was_seen and is_listed(one.counter):
+                one.outcome = Outcome.UNCERTAIN
 
     def count(self, outcome: Outcome, site: str | None = None) -> int:
         return sum(one.outcome is outcome and site in (None, one.site) for one in self._all)

@@ -6,7 +6,9 @@ from typing import Any, NamedTuple
 from ..driver import Driver
 from ..node import Argument, Node
 from ..violation import Check, Violation, require
-from .clients import HASH_COUNTERS, LONG_TTL_MS, STRING_COUNTER, ConflictWriter, Incrementer, TransferReader, TransferWriter
+from .clients import (HASH_COUNTERS, LONG_TTL_MS, STRING_COUNTER, ConflictWriter, DeliveryWriter, Incrementer, TransferReader,
+                      TransferWriter, counter_key)
+from .deliveries import Deliveries
 from .group import NAMES, PREFIX, SiteGroup, links_of
 from .increments import Increments, Outcome
 
@@ -35,17 +37,25 @@ class SiteSuite:
     def __init__(self, group: SiteGroup, seed: int) -> None:
         self._group = group
         self._increments = Increments()
+        self._deliveries = Deliveries()
         self._keys = self._conflicts = 0
         self.drivers: list[Driver] = []
         for site in range(len(NAMES)):
             self.drivers += [Incrementer(group, site, seed, self._increments), ConflictWriter(group, site, seed),
-                             TransferWriter(group, site, seed, 0.08), TransferReader(group, site, seed, 0.08)]
+                             TransferWriter(group, site, seed, 0.08), TransferReader(group, site, seed, 0.08),
+                             DeliveryWriter(group, site, seed, self._deliveries)]
+
+    def allow_loss(self, site: str, listed: set[str]) -> None:
+        self._deliveries.listed |= listed
+        self._increments.allow_loss(site, lambda counter: counter_key(counter) in listed)
 
     def verify(self) -> None:
+        self._group.refusals = frozenset()
         require(Check.LINKS, self._link_problem)
         require(Check.HISTORY, lambda: self._history_problem() or self._expiry_problem() or self._history_problem())
         require(Check.SITES, self._difference)
         data = read_shared_keys(self._group.servers[0])
+        self._deliveries.verify(data)
         counters = {key.removeprefix(STRING_COUNTER): entry.value for key, entry in data.items() if key.startswith(STRING_COUNTER)}
         counters |= data[HASH_COUNTERS].value if HASH_COUNTERS in data else {}
         self._increments.verify({int(number): int(value) for number, value in counters.items()})
@@ -61,7 +71,8 @@ class SiteSuite:
 
     def summary(self) -> str:
         increments = ", ".join(f"{self._increments.count(outcome)} {outcome.name.lower()}" for outcome in Outcome)
-        return (f"increments: {increments}; {self._keys} shared keys are equal on {len(self._group.servers)} servers; "
+        return (f"{len(self._deliveries.acknowledged)} shared writes were confirmed, and {self._deliveries.lost} listed ones lost; "
+                f"increments: {increments}; {self._keys} shared keys are equal on {len(self._group.servers)} servers; "
                 f"up to {self._conflicts} conflicts on a server; {self._group.delay.packets} delayed packets")
 
     def _link_problem(self) -> str | None:
