@@ -26,7 +26,7 @@ from .closed_loop import build_generator
 from .machine import LOAD_CORE
 from .options import add_server_options, find_servers, positive
 from .pinned_server import rewrite_aofs
-from .resp import Request, expect
+from .resp import Request, call, expect
 from .results import print_markdown_table
 from .site_servers import RANDOM, VALUE, AofServer, ReplicatedPair, SitePair
 from .site_visibility import DelayProxy, time_fsyncs, time_pings, time_visibility
