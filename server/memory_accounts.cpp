@@ -6,6 +6,7 @@
 
 #include "conf/memory_sizes.h"
 #include "conf/settings/replication.h"
+#include "datatypes/cold/usage.h"
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/extension/zeroed_buffer.h"
 #include "datatypes/hash/shape_table.h"
@@ -16,6 +17,7 @@
 #include "protocol/base/number.h"
 #include "protocol/base/overflow_file.h"
 #include "replication/node.h"
+#include "server/clients/unix_buffers.h"
 #include "server/cluster/cluster_node.h"
 #include "server/relay/primary_port.h"
 #include "server/script/scripting.h"
@@ -34,14 +36,15 @@ constexpr std::uint64_t kBytesPerPageTableByte = 512;
 std::uint64_t excess_over(std::uint64_t bytes, std::uint64_t others) { return bytes - std::min(bytes, others); }
 
 // Of filters and sketches, where a short write can touch thousands of pages. used_memory() has them, but not the holes.
-// The allocator's other untouched pages are mostly padding.
+// So are the tier's buffers while its threads fill them. The allocator's other untouched pages are mostly padding.
 std::uint64_t untouched_bytes(const FootprintSample& sample, const overflow::Figures& file,
                               std::optional<std::int64_t>& untaken_bytes) {
     constexpr std::int64_t kMaxUntakenBytes = std::int64_t{8} << 20;  // stacks, static data, the allocator's records
     const auto resident = static_cast<std::int64_t>(sample.anonymous_bytes + file.bytes - file.shared_bytes);
     if (!untaken_bytes) untaken_bytes = std::min(resident - file.taken_bytes, kMaxUntakenBytes);
     const std::int64_t untouched = sample.anonymous_bytes == 0 ? 0 : *untaken_bytes + file.taken_bytes - resident;
-    return std::min(static_cast<std::uint64_t>(std::max<std::int64_t>(untouched, 0)), ZeroedBuffer::total_bytes());
+    return std::min(static_cast<std::uint64_t>(std::max<std::int64_t>(untouched, 0)),
+                    ZeroedBuffer::total_bytes() + cold::usage.buffer_bytes);
 }
 
 }  // namespace
@@ -193,6 +196,19 @@ void MemoryAccounts::limit_child(std::uint64_t footprint_bytes) {
         is_limited ? excess_over(sample_.faulted_bytes + end_bytes, footprint_bytes) : UINT64_MAX);
 }
 
+// The buffer of a closed connection stays until its client has read it, so the count falls only after a while.
+std::uint64_t MemoryAccounts::unix_buffer_bytes() {
+    constexpr std::int64_t kLingerUs = 10'000'000;
+    const std::size_t count = server_.clients.unix_count();
+    if (count == 0 && unix_peak_ == 0) return 0;
+    if (const std::int64_t now_us = server_.clock.steady_us(); count >= unix_peak_ || now_us >= unix_peak_end_us_) {
+        unix_peak_ = count;
+        unix_peak_end_us_ = now_us + kLingerUs;
+    }
+    const std::uint64_t limit = server_.settings.memory.limit_bytes;
+    return limit == 0 ? 0 : unix_buffers::total_bytes(unix_peak_, limit);
+}
+
 // Memory that is allocated but untouched, or swapped out, can become resident at any time.
 std::uint64_t MemoryAccounts::measure_footprint() {
     sample_ = sampler_.sample();
@@ -201,9 +217,9 @@ std::uint64_t MemoryAccounts::measure_footprint() {
     const std::uint64_t untouched = untouched_bytes(sample_, file, untaken_bytes_);
     const std::uint64_t own = std::max(sample_.anonymous_bytes + file.bytes + untouched, used_memory());
     const std::uint64_t page_tables = own / kBytesPerPageTableByte * (child_.own_bytes == 0 ? 1 : 2);
-    const std::uint64_t footprint =
-        own + child_.own_bytes + page_tables + count_sockets(server_) * kKernelBytesPerSocket + socket_bytes_;
-    overflow_.note_footprint(footprint - file.shared_bytes, guard.margin_bytes());
+    const std::uint64_t sockets = count_sockets(server_) * kKernelBytesPerSocket + socket_bytes_ + unix_buffer_bytes();
+    const std::uint64_t footprint = own + child_.own_bytes + page_tables + sockets;
+    overflow_.note_footprint(footprint - file.shared_bytes, file.taken_bytes, guard.margin_bytes());
     limit_child(footprint);
     return footprint;
 }

@@ -168,7 +168,7 @@ void become_child() {
     g_ranges.clear();
     g_file = {.is_child = true};
     g_file_bytes = g_shared_bytes = g_total_bytes = 0;
-    if (g_max_taken_bytes != kNoLimit) set_room((g_max_taken_bytes - g_taken_bytes) / 4);
+    if (g_max_taken_bytes != kNoLimit) set_max_taken(g_taken_bytes + (g_max_taken_bytes - g_taken_bytes) / 4);
 }
 
 #if defined(KEEL_JEMALLOC)
@@ -295,22 +295,24 @@ void watch_thread() {
 #endif
 }
 
-int set_directory(std::string_view path) noexcept {
-    if (path.size() >= g_directory.size()) return ENAMETOOLONG;
+void set_directory(std::string_view path) noexcept {
+    KEEL_CHECK(path.size() < g_directory.size());
     const std::lock_guard lock{g_lock};
     g_directory[path.copy(g_directory.data(), path.size())] = '\0';
-    if (g_file.descriptor >= 0) return 0;
-    int error = open_file();
-    if (error == 0) error = reserve(1);
+}
+
+void probe() noexcept {
+    const std::lock_guard lock{g_lock};
+    const int error = g_file.descriptor < 0 ? open_file() : 0;
+    g_last_error = error != 0 ? error : reserve(1);
     close_file_if_unused();
-    return error;
 }
 
 bool is_available() noexcept { return g_max_taken_bytes != kNoLimit && g_last_error == 0; }
 
-void set_room([[maybe_unused]] std::optional<std::int64_t> bytes) noexcept {
+void set_max_taken([[maybe_unused]] std::optional<std::int64_t> bytes) noexcept {
 #if defined(KEEL_JEMALLOC)
-    g_max_taken_bytes = bytes ? g_taken_bytes + *bytes : kNoLimit;
+    g_max_taken_bytes = bytes.value_or(kNoLimit);
 #endif
 }
 

@@ -23,13 +23,15 @@ namespace keel::overflow {
 // Makes the calling thread's allocations overflow. register_thread_memory() calls it.
 void watch_thread();
 
-// Later files are created there instead of the current directory. Returns an errno if it cannot hold one, or else 0.
-[[nodiscard]] int set_directory(std::string_view path) noexcept;
+// Later files are created there instead of the current directory. The path is shorter than PATH_MAX.
+void set_directory(std::string_view path) noexcept;
+// Tries whether the file can be created and grow, which updates Figures::last_error.
+void probe() noexcept;
 
-// How much more memory the allocator may take before it uses the file. Negative: the excess. Without a value, no limit.
-void set_room(std::optional<std::int64_t> bytes) noexcept;
+// The allocator uses the file once Figures::taken_bytes would exceed this. Without a value, there is no limit.
+void set_max_taken(std::optional<std::int64_t> bytes) noexcept;
 
-// Whether an allocation beyond that room can be expected to get pages of the file.
+// Whether an allocation beyond that can be expected to get pages of the file.
 [[nodiscard]] bool is_available() noexcept;
 
 struct Figures {

@@ -6,12 +6,14 @@
 #include <unistd.h>
 
 #include "conf/settings/clients.h"
+#include "conf/settings/memory.h"
 #include "conf/settings/network.h"
 #include "conf/settings/replication.h"
 #include "protocol/base/log.h"
 #include "protocol/resp/errors.h"
 #include "server/acl/users.h"
 #include "server/clients/client_set.h"
+#include "server/clients/unix_buffers.h"
 #include "server/metrics/stats.h"
 #include "server/net/socket_address.h"
 #include "server/net/socket_options.h"
@@ -33,6 +35,10 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
     accepted.via = incoming.via;
     if (incoming.unix_socket) {
         accepted.peer = accepted.local = fmt::format("{}:0", incoming.listen_address);
+        if (const std::uint64_t limit = settings_.memory.limit_bytes; limit != 0) {
+            const std::uint64_t size = unix_buffers::next_size(clients_.unix_count(), limit);
+            set_option(socket, SOL_SOCKET, SO_SNDBUF, static_cast<int>(size / 2));  // Linux doubles it
+        }
     } else {
         accepted.peer = address_text(peer);
         accepted.local = incoming.local.empty() ? address_text(address_of(socket)) : incoming.local;

@@ -55,6 +55,7 @@ Session& ClientSet::adopt(Accepted accepted) {
     session.peer_address = std::move(accepted.peer);
     session.local_address = std::move(accepted.local);
     session.unix_socket = accepted.unix_socket;
+    unix_count_ += session.unix_socket ? 1 : 0;
     session.loopback = accepted.loopback;
     session.tls = tls;
     session.port = accepted.port;
@@ -217,6 +218,7 @@ void ClientSet::close(Session& session, bool politely) {
 void ClientSet::bury(Connection& connection) {
     if (connection.buried) return;
     connection.buried = true;
+    unix_count_ -= connection.unix_socket ? 1 : 0;
     limits_.release(connection);
     shares_.release(connection);
     sockets_.remove(connection);

@@ -88,6 +88,7 @@ class ClientSet final : public Sessions {
     // ---- For commands ----
 
     [[nodiscard]] std::size_t count() const { return by_id_.size() - graves_.size(); }
+    [[nodiscard]] std::size_t unix_count() const { return unix_count_; }
     // Closes clients that hung up before now, without waiting for the turn that would notice it. To be called while Asio
     // is polled, when a newcomer finds no place.
     void close_gone();
@@ -169,6 +170,7 @@ class ClientSet final : public Sessions {
     std::uint64_t next_id_ = 1;
     ConnectionMap by_id_;
     std::vector<Connection*> graves_;  // closed, but not freed yet
+    std::size_t unix_count_ = 0;
     std::function<void(Session&)> on_open_;
     std::function<void(Session&)> on_close_;
 

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cstring>
 #include <set>
 
 #include "conf/settings/clients.h"
@@ -16,6 +17,7 @@
 #include "datatypes/hash/shape_table.h"
 #include "datatypes/keyspace/namespaces.h"
 #include "protocol/base/number.h"
+#include "protocol/base/overflow_file.h"
 #include "protocol/base/words.h"
 #include "replication/node.h"
 #include "server/cluster/cluster_node.h"
@@ -137,6 +139,11 @@ std::uint64_t unevictable_bytes(const Server& server, std::uint64_t used) {
 }
 
 void check_pool(const Server& server, Problems& out) {
+    if (const int error = overflow::figures().last_error; error != 0 && server.settings.memory.uses_overflow_file)
+        out.push_back({"memory_overflow_failed", kWarning,
+                       fmt::format("A command has exceeded memory-limit, and the overflow file cannot be used: {}.",
+                                   std::strerror(error)),
+                       "Give memory-overflow-dir, or else dir, free space on a disk. The kernel may kill the server."});
     if (!server.memory.guard.was_short()) return;
     const PoolUse::Consumer largest = server.memory.pool_use().largest();
     out.push_back(

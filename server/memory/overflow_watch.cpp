@@ -2,6 +2,9 @@
 #include "server/memory/overflow_watch.h"
 
 #include <fmt/core.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -25,10 +28,14 @@ Status open_overflow_directory(const Memory& memory) {
     const std::string& path = memory.overflow_directory;
     if (path.empty()) return {};
     if (!path.starts_with('/')) return Error{"memory-overflow-dir must be an absolute path"};
-    const int error = overflow::set_directory(path);
-    if (error == 0 || error == ENOSPC) return {};  // a full disk must not prevent a restart
-    return Error{fmt::format("memory-overflow-dir must be a writable directory on a disk, but {} is not: {}", path,
-                             std::strerror(error))};
+    struct statfs disk {};
+    if (::access((path + "/.").c_str(), W_OK | X_OK) != 0 || ::statfs(path.c_str(), &disk) != 0)
+        return Error{
+            fmt::format("memory-overflow-dir must be a writable directory: {}: {}", path, std::strerror(errno))};
+    if (disk.f_type == TMPFS_MAGIC || disk.f_type == RAMFS_MAGIC)
+        return Error{fmt::format("memory-overflow-dir must be on a disk, but {} is in memory (tmpfs)", path)};
+    overflow::set_directory(path);
+    return {};
 }
 
 std::optional<std::string> overflow_warning(const Memory& memory, const Process& process) {
@@ -39,25 +46,32 @@ std::optional<std::string> overflow_warning(const Memory& memory, const Process&
            "memory-overflow-file no";
 }
 
-OverflowWatch::~OverflowWatch() { overflow::set_room(std::nullopt); }
+OverflowWatch::~OverflowWatch() { overflow::set_max_taken(std::nullopt); }
 
 // The line lies above the reserve of transactions. The rest is page cache, for the program's code and the file itself.
-void OverflowWatch::note_footprint(std::uint64_t footprint_bytes, std::uint64_t margin_bytes) const {
+void OverflowWatch::note_footprint(std::uint64_t footprint_bytes, std::int64_t taken_bytes,
+                                   std::uint64_t margin_bytes) const {
     constexpr std::uint64_t kCodeBytes = std::uint64_t{4} << 20;
     const std::uint64_t limit = std::min<std::uint64_t>(memory_.limit_bytes, INT64_MAX / 2);
     if (limit == 0 || !memory_.uses_overflow_file || lacks_private_directory(memory_, process_))
-        return overflow::set_room(std::nullopt);
+        return overflow::set_max_taken(std::nullopt);
+    std::uint64_t line = limit - std::min(limit / 4, kCodeBytes + margin_bytes / 2);
     // After the limit was lowered, the kernel evidently does not enforce it. Eviction and compaction need new pages.
     if (footprint_bytes > limit && footprint_bytes < memory_.available_bytes)
-        return overflow::set_room(std::min(4 * margin_bytes, (memory_.available_bytes - footprint_bytes) / 2));
-    const std::uint64_t line = limit - std::min(limit / 4, kCodeBytes + margin_bytes / 2);
-    overflow::set_room(static_cast<std::int64_t>(line) - static_cast<std::int64_t>(footprint_bytes));
+        line = footprint_bytes + std::min(4 * margin_bytes, (memory_.available_bytes - footprint_bytes) / 2);
+    overflow::set_max_taken(taken_bytes + static_cast<std::int64_t>(line) - static_cast<std::int64_t>(footprint_bytes));
 }
 
 void OverflowWatch::cron(std::int64_t now_us) {
     constexpr std::uint64_t kSliceBytes = std::uint64_t{2} << 20;
     constexpr std::int64_t kLogEveryUs = 10'000'000;
+    constexpr std::int64_t kProbeEveryUs = 1'000'000;
     overflow::bring_back(kSliceBytes);
+    // Those who rely on the file do not try it while it is known to fail.
+    if (logged_error_ != 0 && now_us >= next_probe_us_ && overflow::figures().last_error != 0) {
+        next_probe_us_ = now_us + kProbeEveryUs;
+        overflow::probe();
+    }
     const overflow::Figures figures = overflow::figures();
     if (now_us < next_log_us_ || (figures.total_bytes == logged_bytes_ && figures.last_error == logged_error_)) return;
     next_log_us_ = now_us + kLogEveryUs;

@@ -14,7 +14,7 @@
 
 namespace keel {
 
-// At startup. Fails if `memory-overflow-dir` can never hold the file.
+// At startup. Fails if `memory-overflow-dir` can never hold the file. Writes nothing.
 [[nodiscard]] Status open_overflow_directory(const Memory& memory);
 // For settings that turn the file off as a side effect.
 [[nodiscard]] std::optional<std::string> overflow_warning(const Memory& memory, const Process& process);
@@ -26,8 +26,9 @@ class OverflowWatch {
     OverflowWatch(const OverflowWatch&) = delete;
     OverflowWatch& operator=(const OverflowWatch&) = delete;
 
-    // After each measurement. The footprint excludes the file's shared bytes. `margin_bytes` is that of the MemoryGuard.
-    void note_footprint(std::uint64_t footprint_bytes, std::uint64_t margin_bytes) const;
+    // After each measurement. The footprint excludes the file's shared bytes. `taken_bytes` is from the same moment,
+    // because other threads keep allocating. `margin_bytes` is that of the MemoryGuard.
+    void note_footprint(std::uint64_t footprint_bytes, std::int64_t taken_bytes, std::uint64_t margin_bytes) const;
     void cron(std::int64_t now_us);
 
   private:
@@ -36,6 +37,7 @@ class OverflowWatch {
     std::uint64_t logged_bytes_ = 0;
     int logged_error_ = 0;
     std::int64_t next_log_us_ = 0;
+    std::int64_t next_probe_us_ = 0;
 };
 
 }  // namespace keel

@@ -53,7 +53,7 @@ bool LargeCooler::has_room_for(Job& job) {
     if (short_since_us_ == 0) short_since_us_ = now_us;
     return_freed_pages();
     if (now_us - short_since_us_ <= kMaxWaitUs) return false;
-    if (is_over_limit_() && overflow::is_available()) return &job == &jobs_.front();
+    if (overflow::is_available()) return &job == &jobs_.front();
     give_up(job);
     return false;
 }

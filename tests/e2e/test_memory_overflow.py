@@ -11,9 +11,10 @@ import tempfile
 import pytest
 
 import aof
+import metrics_port
 from full_cache import CONFIG, LIMIT, MB, connect, fill_cache, number
 from keel import BINARY, hang_timeout, info_of, keel_only, plain_only, wait_for
-from resp import Closed
+from resp import Client, Closed
 from slicing import finish_snapshot
 from surroundings import MemoryLimit, SmallDisk
 
@@ -164,6 +165,36 @@ def test_only_the_file_saves_the_server_in_a_cgroup(start, has_file):
         populate(c, "huge")
         assert c("GETRANGE", "k:9", 0, 6) == b"value:9"
     assert bool(cgroup.killed()) == (has_file == "no")
+
+
+def test_unread_replies_on_the_unix_socket_stay_within_a_cgroup(start, tmp_path_factory):
+    cgroup, path = MemoryLimit(LIMIT // MB), tmp_path_factory.mktemp("u") / "s"
+    server = started(start, {**CONFIG, "memory-limit": "auto", "unixsocket": path}, surroundings=[cgroup])
+    page = secrets.token_bytes(200_000)
+    with connect(server) as c, contextlib.ExitStack() as stack:
+        c("SET", "page", page)
+        fill_cache(c)
+        readers = [stack.enter_context(Client(path=str(path))) for _ in range(300)]
+        for reader in readers:
+            reader.send("GET", "page")
+        wait_for(lambda: info_of(c, "commandstats").get("cmdstat_get", "").startswith("calls=300,"))
+        assert all(reader.read() == page for reader in readers)
+    assert not cgroup.killed()
+
+
+def test_a_tier_recovers_from_data_that_leaves_no_room_to_cool_it(start, tmp_path):
+    """At first, the directory of the overflow file is missing too."""
+    (volume := tmp_path / "volume").mkdir()
+    server = started(start, {**CONFIG, "maxmemory-policy": "noeviction", "tier-mode": "disk", "tier-max-size": "1gb", "save": '""',
+                             "memory-overflow-dir": volume})
+    volume.rmdir()
+    metrics_port.enable(server)
+    with connect(server) as c:
+        assert c("DEBUG", "POPULATE", 9, "k", 14 * MB) == "OK"
+        wait_for(lambda: "memory_overflow_failed" in metrics_port.problems(server))
+        volume.mkdir()
+        wait_for(lambda: c("SET", "more", 1) == "OK", 90)
+        assert c("DBSIZE") == 10 and "memory_overflow_failed" not in metrics_port.problems(server)
 
 
 def test_a_large_dictionary_is_saved_in_a_cgroup(start):
