@@ -13,8 +13,9 @@
 namespace keel::sites {
 
 struct Notice {
-    bool is_full = false;     // it cannot free memory for further data
-    UnixMs jumped_to_ms = 0;  // its wall clock, while its StampClock ignores a jump
+    bool is_full = false;            // it cannot free memory for further data
+    bool feeds_absent_site = false;  // it sends records to a site from which it gets none
+    UnixMs jumped_to_ms = 0;         // its wall clock, while its StampClock ignores a jump
 
     // Nothing for an ordinary complaint.
     [[nodiscard]] static std::optional<Notice> parse(Bytes complaint);

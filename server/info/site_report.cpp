@@ -63,8 +63,8 @@ SiteReport site_report(const Server& server) {
     report.history_bytes = site->history().memory_bytes();
     report.full_in_s = service.seconds_until_full().value_or(-1);
     report.stable_age_ms = std::max<std::int64_t>(server.clock.wall_ms() - sites::ms_of(group.stable()), 0);
-    const sites::SiteClock& clock = service.site().clock();
-    report.clock_jump_ms = clock.is_checking() ? 0 : clock.ignored_ms();
+    report.clock_jump_ms = service.site().clock().jump_ms();
+    for (const std::string& prefix : group.prefixes()) report.prefixes += (report.prefixes.empty() ? "" : " ") + prefix;
     report.conflicts = site->conflicts().total();
     return report;
 }

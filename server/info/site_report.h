@@ -30,6 +30,7 @@ struct SiteReport {
     Bytes state = "none";       // or "joining" or "active"
     Bytes service = "serving";  // or "catching_up" or "must_rejoin"
     std::string rejoin_cause;
+    std::string prefixes;      // separated by spaces
     bool needs_links = false;  // false on a replica and during a join, where all links are down
     std::vector<Peer> peers;   // the other active sites
     std::uint64_t journal_bytes = 0;

@@ -43,6 +43,7 @@ void site_group(const Server& server, MetricSink& out) {
     out.field("site_name", report.name);
     out.field("site_state", report.state);
     out.field("site_service", report.service);
+    out.field("site_prefixes", as_subfield(report.prefixes));
     out.field("site_count", report.is_in_group() ? report.peers.size() + 1 : 0);
     out.field("site_journal_bytes", report.journal_bytes);
     out.field("site_journal_max_bytes", report.max_journal_bytes);

@@ -85,6 +85,13 @@ bool InboundLink::awaits_first_frame(std::int64_t now_us) const {
     return !first_vector_ && state_ != LinkState::stopped && now_us < progress_us_ + kPatienceUs;
 }
 
+bool InboundLink::is_silent(std::int64_t now_us) const {
+    constexpr std::int64_t kSilenceUs = 1'000'000;
+    if (state_ != LinkState::up || !receiver_ || receiver_->has_records()) return false;
+    const Candidate& server = servers_[primary_];
+    return !server.frame && server.connection->is_silent(now_us, kSilenceUs);
+}
+
 bool InboundLink::is_behind(const Group& group, std::int64_t now_us) const {
     constexpr Time kMaxDistance = 5000 * kTimePerMs;
     if (state_ == LinkState::stopped) return false;

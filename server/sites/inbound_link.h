@@ -46,6 +46,8 @@ class InboundLink {
     // Empty unless the link is up.
     [[nodiscard]] Notice notice() const { return state_ == LinkState::up ? notice_ : Notice{}; }
     [[nodiscard]] bool awaits_first_frame(std::int64_t now_us) const;
+    // The link is up, but several keepalives are missing. It may take until `site-timeout` to go down.
+    [[nodiscard]] bool is_silent(std::int64_t now_us) const;
     // Whether the site lacks what the other had at the first frame, or is seconds behind, and can expect to get that.
     [[nodiscard]] bool is_behind(const Group& group, std::int64_t now_us) const;
     [[nodiscard]] std::uint64_t received_bytes() const { return received_bytes_; }

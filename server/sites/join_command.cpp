@@ -74,6 +74,7 @@ class Joiner final : public SiteTask {
     LocalSite& site_;
     const std::string name_;
     bool may_discard_;
+    bool has_missed_prefix_ = false;  // the group has added one since this site was removed or backed up
     PeerClient sponsor_;
     CopyLoader loader_;
     Stage stage_ = &Joiner::find_sponsor;
@@ -119,6 +120,9 @@ Result<Progress> Joiner::find_sponsor(std::int64_t now_us) {
     shared_.prefixes = group->prefixes();
     KEEL_TRY(check_shareable(deps_, shared_));
     id_ = choose_id(*group);
+    has_missed_prefix_ =
+        site_.get() != nullptr && !is_joining() && site_->group().id() == group->id() &&
+        !std::ranges::all_of(shared_.prefixes, [this](Bytes one) { return site_->group().shares(one); });
     if (is_joining() && !site_->has_lost_group() && site_->group().prefixes() == shared_.prefixes)
         may_discard_ = true;  // an incomplete copy
     return enter(deps_.settings.memory.max_bytes != 0 ? &Joiner::measure_local_keys : &Joiner::check_keys);
@@ -180,6 +184,14 @@ bool Joiner::scan_old_keys() {
 }
 
 Result<Progress> Joiner::check_keys(std::int64_t now_us) {
+    if (has_missed_prefix_ && may_discard_ && cursor_) {
+        scan_old_keys();
+        if (std::ranges::all_of(old_keys_, [this](Bytes key) { return site_->group().shares(key); }))
+            return Progress::continues;
+        return Error{
+            "the group has added a prefix, and this server has local keys with it, which SITE UNSENT does not list. "
+            "Compare site_prefixes in INFO sites, and copy or delete those keys first"};
+    }
     if (!may_discard_ && cursor_) {
         if (scan_old_keys()) return Progress::continues;
         return Error{"the server has keys with the prefixes of the group. SITE JOIN with DISCARD deletes them"};

@@ -38,6 +38,9 @@ class OutboundLink {
     // Sends the error, and closes the connection.
     void end(Bytes code, Bytes cause) const;
 
+    bool has_silent_receiver = false;
+    bool is_paused = false;  // its frames carry no records because of that
+
   private:
     static constexpr std::int64_t kNoticeUs = 1000;
 

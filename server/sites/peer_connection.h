@@ -32,6 +32,10 @@ class PeerConnection {
     // Whether receive() has something new to look at.
     [[nodiscard]] bool has_input() const { return has_input_; }
     [[nodiscard]] std::int64_t timeout_us() const;
+    // No byte has arrived for that long, although no stall was announced.
+    [[nodiscard]] bool is_silent(std::int64_t now_us, std::int64_t for_us) const {
+        return !has_input_ && stall_s_ == 0 && now_us >= progress_us_ + for_us;
+    }
     // An upper estimate: the string of an incomplete reply grows by doubling.
     [[nodiscard]] std::uint64_t buffer_bytes() const { return 2 * partial_bytes_ + link_->received().size(); }
     // For a request after a pause.

@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "conf/settings/aof.h"
 #include "datatypes/command/effects.h"
 #include "datatypes/keyspace/keyspace.h"
 #include "protocol/base/log.h"
@@ -45,16 +46,28 @@ ServiceState ServiceStatus::state() const {
     }
     if (site_->is_joining()) return site_->has_lost_group() ? ServiceState::must_rejoin : ServiceState::catching_up;
     if (is_current(Saved::Kind::refused)) return ServiceState::must_rejoin;
+    if (has_foreign_data()) return ServiceState::must_rejoin;
     const bool is_saved = is_current(Saved::Kind::catching_up);
     // A primary of version 0.2.0 never ends the saved state.
     constexpr std::int64_t kMaxLagMs = 5000;
     const bool is_behind = deps_.role.is_replica
                                ? is_saved && deps_.keyspace.now() - ms_of(site_->group().frontier()) > kMaxLagMs
-                               : (is_starting_ || is_saved) && site_.check_links().has_value();
+                               : (is_starting_ || is_saved) && (site_.check_links() || !deps_.settings.aof.enabled);
     return is_behind ? ServiceState::catching_up : ServiceState::serving;
 }
 
+// It cannot have links, as after a start from a copy of another site's files.
+bool ServiceStatus::has_foreign_data() const {
+    return !deps_.role.is_replica && !deps_.loading.active() && site_->group().self().name != deps_.settings.sites.name;
+}
+
 std::string ServiceStatus::rejoin_cause() const {
+    if (site_.get() != nullptr && !site_->is_joining() && !is_current(Saved::Kind::refused)) {
+        return fmt::format(
+            "site-name is '{}', but the data is that of site '{}'. Correct the setting, or run SITE JOIN with DISCARD "
+            "or SITE LEAVE",
+            deps_.settings.sites.name, site_->group().self().name);
+    }
     if (site_.get() != nullptr && !site_->is_joining()) return saved_.cause;
     return fmt::format(
         "another site lists '{0}' as a member, but this server lacks the data of the group. Run SITE FORGET {0} at "

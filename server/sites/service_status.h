@@ -63,6 +63,7 @@ class ServiceStatus final : public DatasetPart {
 
     [[nodiscard]] bool is_current(Saved::Kind kind) const;
     [[nodiscard]] bool needs_probe() const;
+    [[nodiscard]] bool has_foreign_data() const;
     void follow_links(const SiteLinks& links);
     bool publish();
 

@@ -52,14 +52,19 @@ void SiteClock::begin_check(const Group& group, std::int64_t end_us) {
 void SiteClock::follow(const Group* group, const ClockReports& reports) {
     const UnixMs wall_ms = deps_.clock.wall_ms();
     const bool has_waited = is_checking() && deps_.clock.steady_us() >= check_end_us_;
-    const bool is_confirmed =
-        is_unconfirmed_ ? reports.one_agrees || (has_waited && reports.newest_ms == 0) : reports.all_agree;
+    const bool is_confirmed = is_unconfirmed_ ? reports.one_agrees : reports.all_agree;
     advance(group, wall_ms, is_confirmed ? wall_ms : reports.newest_ms);
+    is_alone_ = (is_alone_ || has_waited) && reports.newest_ms == 0 && ignored_ms() != 0;
     if (has_waited || ignored_ms() == 0) check_end_us_ = 0;
     if (ignored_ms() == 0) is_unconfirmed_ = has_warned_ = false;
-    if (ignored_ms() == 0 || is_checking() || std::exchange(has_warned_, true)) return;
+    if (jump_ms() == 0 || std::exchange(has_warned_, true)) return;
     log_warning("The clock has jumped ahead by {} s. Timestamps ignore that until the other sites confirm it",
                 ignored_ms() / 1000);
+}
+
+void SiteClock::trust_wall_clock(const Group& group) {
+    is_alone_ = is_unconfirmed_ = false;
+    advance(&group, deps_.keyspace.now(), deps_.keyspace.now());
 }
 
 UnixMs SiteClock::advance(const Group* group, UnixMs wall_ms, UnixMs confirmed_ms) {

@@ -60,20 +60,36 @@ void SiteLinks::receive(SharedData& data, UnixMs stamp_ms, std::int64_t end_us) 
     }
 }
 
-bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill, const Notice& notice, bool is_starting) {
-    if (std::exchange(notice_, notice).is_full != notice.is_full) {
+// A receiver that is alive connects again, and is then served although it cannot answer.
+void SiteLinks::follow_silence(OutboundLink& link, std::int64_t now_us, bool may_pause) {
+    const Member* const member = site_.group().find(link.receiver().site);
+    const InboundLink* const opposite = member != nullptr && member->is_active() ? inbound_from(*member) : nullptr;
+    const bool is_silent = opposite != nullptr && opposite->is_silent(now_us);
+    const bool is_down = opposite != nullptr && opposite->state() == LinkState::down;
+    if (link.has_silent_receiver && is_down) return link.end(kUnavailableCode, "the opposite link has timed out");
+    link.is_paused = is_silent && (may_pause || link.is_paused);
+    link.has_silent_receiver = is_silent;
+    if ((is_down || is_silent) && !link.is_paused && link.next_work_us(durable(), now_us) != kNeverUs)
+        notice_.feeds_absent_site = true;
+}
+
+bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill, const Situation& situation) {
+    if (std::exchange(notice_, situation.notice).is_full != situation.notice.is_full) {
         for (OutboundLink& link : outbound_) link.hasten_keepalive(now_us);
     }
     const std::int64_t end_us = deps_.clock.steady_us() + slices::kSiteSendingUs;
     bool has_output = durable_.update(site_, now_us);
-    held_.reset();
-    if (is_starting && may_have_forked(now_us)) held_ = {.vector = durable().vector};
+    held_.vector = durable().vector;
+    holds_all_ = situation.is_starting && may_have_forked(now_us);
+    for (OutboundLink& link : outbound_) follow_silence(link, now_us, situation.is_short_of_memory);
     outbound_.remove_if([](const OutboundLink& link) { return link.session() == nullptr; });
+    if (std::ranges::any_of(inbound_, [](const InboundLink& link) { return link.notice().feeds_absent_site; }))
+        relayed_ = site_.group().newest();
     for (OutboundLink& link : outbound_) {
-        if (link.next_work_us(sendable(), now_us) != kNeverUs)
+        if (!holds_records(link) && link.next_work_us(durable(), now_us) != kNeverUs)
             offered_.raise(Stamp{site_.group().newest(), link.receiver().site});
         // One frame in each iteration would fall behind clients that pipeline.
-        while (link.next_work_us(sendable(), now_us) <= now_us) {
+        while (link.next_work_us(sendable(link), now_us) <= now_us) {
             send_frame(link, spill);
             has_output = true;
             if (deps_.clock.steady_us() >= end_us) break;
@@ -97,7 +113,7 @@ void SiteLinks::send_frame(OutboundLink& link, JournalSpill& spill) {
         if (opposite->state() == LinkState::stopped) complaint = opposite->cause();
     }
     if (deps_.append_log.refusal() != nullptr) complaint = "the other site cannot write its AOF";
-    link.send_frame(site_, sendable(), complaint.empty() ? notice_.text() : std::string{complaint}, spill);
+    link.send_frame(site_, sendable(link), complaint.empty() ? notice_.text() : std::string{complaint}, spill);
 }
 
 std::int64_t SiteLinks::next_receive_us(std::int64_t now_us) const {
@@ -108,7 +124,7 @@ std::int64_t SiteLinks::next_receive_us(std::int64_t now_us) const {
 
 std::int64_t SiteLinks::next_send_us(std::int64_t now_us) const {
     std::int64_t next_us = durable_.next_work_us(site_);
-    for (const OutboundLink& link : outbound_) next_us = std::min(next_us, link.next_work_us(sendable(), now_us));
+    for (const OutboundLink& link : outbound_) next_us = std::min(next_us, link.next_work_us(sendable(link), now_us));
     return next_us;
 }
 
@@ -131,7 +147,17 @@ bool SiteLinks::are_all_up() const {
     return std::ranges::all_of(site_.group().members(), is_linked);
 }
 
+bool SiteLinks::has_silent_site(std::int64_t now_us) const {
+    return std::ranges::any_of(inbound_, [now_us](const InboundLink& link) { return link.is_silent(now_us); });
+}
+
 bool SiteLinks::is_behind(std::int64_t now_us) const {
+    // If it refuses the records of all sites that answer, its own clock is probably slow.
+    const auto is_ahead = [](const InboundLink& link) {
+        return link.state() == LinkState::stopped && link.cause().contains("site-max-clock-skew");
+    };
+    if (std::ranges::any_of(inbound_, is_ahead) && !std::ranges::contains(inbound_, LinkState::up, &InboundLink::state))
+        return true;
     return std::ranges::any_of(inbound_, [&](const InboundLink& link) {
         return site_.group().find_active(link.peer().name) != nullptr && link.is_behind(site_.group(), now_us);
     });
@@ -171,9 +197,12 @@ ClockReports SiteLinks::clock_reports(UnixMs wall_ms) const {
 Time SiteLinks::reach_of(const Member& member) const {
     constexpr Time kSilence = 3000 * kTimePerMs;  // a connected site sends a heartbeat every second
     const InboundLink* const link = inbound_from(member);
-    if (link != nullptr && link->state() != LinkState::down) return kMaxTime;
+    if (link != nullptr && link->state() != LinkState::down && !link->is_silent(deps_.clock.steady_us()))
+        return kMaxTime;
+    // Records that it has written after its last frame show that it is connected through a third site.
     const Time offered = offered_.of(member.id);
-    return offered != 0 ? offered : member.last + kSilence;
+    const bool is_relayed = link == nullptr || member.last > link->sender().vector.of(member.id) + kSilence / 3;
+    return std::max({offered, relayed_, offered == 0 || is_relayed ? member.last + kSilence : 0});
 }
 
 // A site that has not written yet may still be copying.

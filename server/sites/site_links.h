@@ -32,6 +32,12 @@ class SiteLinks {
         std::string cause;
     };
 
+    struct Situation {
+        Notice notice;
+        bool is_starting;         // the data may be from a backup
+        bool is_short_of_memory;  // an expired key must stay if a silent site may have received it
+    };
+
     SiteLinks(const Dependencies& deps, Site& site, StallAnnouncer& stalls)
         : deps_(deps), site_(site), durable_(deps), stalls_(stalls) {}
 
@@ -42,8 +48,8 @@ class SiteLinks {
 
     // Merges records until about `end_us`, with an equal share for each link. `stamp_ms` is LocalSite::now_ms().
     void receive(SharedData& data, UnixMs stamp_ms, std::int64_t end_us);
-    // Returns true if the end of the iteration has something to send. `is_starting`: the data may be from a backup.
-    bool send(std::int64_t now_us, JournalSpill& spill, const Notice& notice, bool is_starting);
+    // Returns true if the end of the iteration has something to send.
+    bool send(std::int64_t now_us, JournalSpill& spill, const Situation& situation);
     // Ends the outbound links of a site that must rejoin. A site that accepted its records would have to rejoin too.
     void refuse_receivers(Bytes cause) const;
     [[nodiscard]] std::int64_t next_receive_us(std::int64_t now_us) const;
@@ -56,6 +62,7 @@ class SiteLinks {
     [[nodiscard]] std::uint64_t wanted_bytes() const { return wanted_bytes_; }
     // Of the inbound links.
     [[nodiscard]] bool are_all_up() const;
+    [[nodiscard]] bool has_silent_site(std::int64_t now_us) const;
     // All sites are connected, and a large journal is therefore about to be dropped.
     [[nodiscard]] bool is_catching_up() const;
     // See InboundLink::is_behind().
@@ -65,7 +72,7 @@ class SiteLinks {
     // The name of a connected site whose memory is full; empty if there is none.
     [[nodiscard]] Bytes full_site() const;
     [[nodiscard]] ClockReports clock_reports(UnixMs wall_ms) const;
-    // The latest stamp that the site can have received from this one. kMaxTime unless its link is down.
+    // The latest stamp that the site can have received. kMaxTime unless its link is down or silent.
     [[nodiscard]] Time reach_of(const Member& member) const;
     // The time up to which that site cannot lose the records of this one.
     [[nodiscard]] Time confirmed_by(const Member& member) const;
@@ -76,7 +83,11 @@ class SiteLinks {
     [[nodiscard]] const InboundLink* inbound_from(const Member& member) const;
     void send_frame(OutboundLink& link, JournalSpill& spill);
     [[nodiscard]] bool may_have_forked(std::int64_t now_us) const;
-    [[nodiscard]] const JournalMark& sendable() const { return held_ ? *held_ : durable(); }
+    void follow_silence(OutboundLink& link, std::int64_t now_us, bool may_pause);
+    [[nodiscard]] bool holds_records(const OutboundLink& link) const { return holds_all_ || link.is_paused; }
+    [[nodiscard]] const JournalMark& sendable(const OutboundLink& link) const {
+        return holds_records(link) ? held_ : durable();
+    }
 
     const Dependencies& deps_;
     Site& site_;
@@ -84,9 +95,11 @@ class SiteLinks {
     StallAnnouncer& stalls_;
     std::list<InboundLink> inbound_;
     std::list<OutboundLink> outbound_;
-    std::optional<JournalMark> held_;  // while frames carry no records
-    VersionVector offered_;            // by site: the newest stamp of this one while an outbound link to it could send
-    Notice notice_;                    // of this site
+    JournalMark held_;  // for frames without records
+    bool holds_all_ = false;
+    Time relayed_ = 0;       // the newest stamp while another site passed records on to an absent one
+    VersionVector offered_;  // by site: the newest stamp of this one while an outbound link to it could send
+    Notice notice_;          // of this site
     std::uint64_t buffer_bytes_ = 0;
     std::uint64_t wanted_bytes_ = 0;
 };

@@ -172,7 +172,8 @@ bool SiteService::work_on_site() {
         has_changed = site_.may_write() && write_records(now_us);
         if (has_changed) deps_.waiters.check(WaitReason::sites);
         if (status_.state() == sites::ServiceState::must_rejoin) links_->refuse_receivers(status_.rejoin_cause());
-        has_changed = links_->send(now_us, *spill_, notice(), status_.is_starting()) || has_changed;
+        has_changed =
+            links_->send(now_us, *spill_, {notice(), status_.is_starting(), memory_.is_half_full()}) || has_changed;
     }
     spill_->work();
     slice_end_us_ = deps_.clock.steady_us();
@@ -271,7 +272,8 @@ bool SiteService::keeps_expired_keys() const {
     constexpr std::int64_t kSilenceMs = 5000;
     if (first_expired() == nullptr) return false;
     const sites::Group& group = site_->group();
-    return sites::ms_of(group.newest() - group.frontier()) > kSilenceMs || !links_->are_all_up();
+    return sites::ms_of(group.newest() - group.frontier()) > kSilenceMs || !links_->are_all_up() ||
+           links_->has_silent_site(deps_.clock.steady_us());
 }
 
 void SiteService::expire_keys(std::int64_t end_us) {

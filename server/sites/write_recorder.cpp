@@ -105,6 +105,7 @@ void WriteRecorder::note_script_read(const Call& call) {
 
 void WriteRecorder::record(const Change& change) {
     script_.has_shared_write = true;
+    site_.clock().note_write(site_->group());
     site_->record(change, site_.now_ms());
 }
 
@@ -123,6 +124,7 @@ bool WriteRecorder::is_expired(Bytes key) const {
 Status WriteRecorder::check_clock(Bytes key) {
     static constexpr ErrorText kWrongClock{
         "TRYAGAIN the key looks expired only because the clock of this site has jumped"};
+    site_.clock().note_write(site_->group());
     const UnixMs stamp_ms = site_.now_ms();
     if (stamp_ms == deps_.keyspace.now() || !is_expired(key)) return {};
     return stored_entry(deps_.keyspace, key)->due(stamp_ms) ? Status{} : Status{kWrongClock};
@@ -131,6 +133,7 @@ Status WriteRecorder::check_clock(Bytes key) {
 const Entry* WriteRecorder::remove_if_expired(Bytes key) {
     const Entry* const entry = stored_entry(deps_.keyspace, key);
     if (entry == nullptr || !deps_.keyspace.db(0).due(*entry)) return entry;
+    site_.clock().note_write(site_->group());
     site_->record_expiry(key, entry->deadline(), site_.now_ms());
     deps_.keyspace.expire_shared(Key{key}, entry);
     return nullptr;

@@ -181,8 +181,9 @@ def test_a_clock_that_starts_ahead_stops_the_link_until_the_clocks_agree(with_cl
     eu, us = group
     us.kill(signal.SIGTERM)
     clocks[1].jump(3600)
-    us.restart()
-    us.run("SET s:k 1")
+    with group.partitioned():  # so it cannot compare its clock
+        us.restart()
+        wait_for(lambda: us("SET", "s:k", 1) == "OK")
     eu.wait_link(us, "stopped", "site-max-clock-skew")
     us.wait_link(eu, "stopped", "site-max-clock-skew")
     assert eu("GET", "s:k") is None

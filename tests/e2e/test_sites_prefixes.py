@@ -109,3 +109,13 @@ def test_no_site_joins_while_an_answer_is_missing(start):
     wait_shared(eu)
     assert ap("SITE", "JOIN", "eu") == "OK"
     wait_shared(ap)
+
+
+def test_a_rejoin_does_not_delete_local_keys_with_a_prefix_that_was_added_meanwhile(start):
+    eu, us = form_group(start)
+    eu.run("SITE FORGET us; SITE SHARE new:")
+    us.run("SET new:k 1")
+    assert [site.info()["prefixes"] for site in (eu, us)] == ["s: new:", "s:"]
+    assert "has added a prefix" in us("SITE", "JOIN", "eu", "DISCARD") and us("DEL", "new:k") == 1
+    assert us("SITE", "JOIN", "eu", "DISCARD") == "OK"
+    wait_shared(us)

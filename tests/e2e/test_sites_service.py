@@ -166,6 +166,15 @@ def test_an_emptied_site_learns_that_it_was_a_member(start, remedy):
     assert us("INCR", "s:n") == 2 and us.info()["service"] == "serving"
 
 
+def test_a_server_with_the_data_of_another_site_refuses_writes(start):
+    eu, us = group = form_group(start)
+    assert us("CONFIG", "SET", "site-name", "copy") == "OK"
+    reply = us("INCR", "s:n")
+    assert code(reply) == "REJOIN" and "the data is that of site 'us'" in reply and us.info()["service"] == "must_rejoin"
+    us.run("SET local 1; CONFIG SET site-name us; INCR s:n")
+    assert group.converge()[b"s:n"].value == b"1"
+
+
 def test_a_new_server_is_ready_once_its_peers_have_answered(start):
     group = SiteGroup(start)
     for site in group.add(), group.add():
@@ -262,6 +271,33 @@ def test_expired_sessions_leave_memory_while_a_site_is_away(start):
             wait_for(lambda: int(eu.server.info("memory")["used_memory_dataset"]) < 14 << 20)
         assert eu("INCR", "local") == 2
     assert {key: stored.value for key, stored in group.converge().items()} == {b"s:moved": b"us"}
+
+
+def test_expired_sessions_leave_memory_while_a_site_is_silent(start):
+    """Its connections stay open and accept everything, as far as their buffers go."""
+    eu, us = group = form_group(start, config={"maxmemory": "16mb", "site-timeout": 600_000})
+    eu.run("SETRANGE local 8500000 x")
+    with group.partitioned(silently=True):
+        wait_for(lambda: eu.info()["stable_age_ms"] > 5000)
+        for batch in range(80):
+            assert set(eu.c.pipeline(["SET", "s:%d:%d" % (batch, i), "x" * 8000, "PX", 1] for i in range(40))) == {"OK"}
+            wait_for(lambda: int(eu.server.info("memory")["used_memory_dataset"]) < 14 << 20)
+    assert group.converge() == {}
+
+
+def test_an_expired_key_stays_for_a_site_that_receives_through_a_third(start):
+    eu, us, ap = group = form_group(start, 3)
+    group.partition(ap)
+    ap.proxies[us][0].reconnect()
+    eu.wait_link(ap, "down")
+    wait_for(lambda: eu.info()["stable_age_ms"] > 5000)
+    eu.run("CONFIG SET maxmemory 16mb; SETRANGE local 13000000 x; SET s:k 1 PX 4000")
+    wait_for(lambda: ap("PERSIST", "s:k") == 1)
+    wait_for(lambda: eu("EXISTS", "s:k") == 0)
+    began_ms = eu.info()["stable_age_ms"]
+    wait_for(lambda: eu.info()["stable_age_ms"] > began_ms + 1000)
+    group.heal()
+    assert set(group.converge()) == {b"s:k"}
 
 
 def test_an_expired_key_that_the_absent_site_has_stays_although_memory_is_short(start):
@@ -368,16 +404,22 @@ def test_the_correction_of_a_clock_that_was_slow_at_the_start_is_followed(start)
     assert group.converge()[b"s:k"].value == b"newer"
 
 
-def test_a_clock_that_is_ahead_at_the_start_does_no_lasting_harm(start):
+@pytest.mark.parametrize("is_network_late", [False, True])
+def test_a_clock_that_is_ahead_at_the_start_does_no_lasting_harm(start, is_network_late):
     group, clock = SiteGroup(start), Clock()
     eu, us = group.add(), group.add(surroundings=[clock])
     group.form()
     us.kill(signal.SIGTERM)
     clock.jump(3600)
+    if is_network_late:
+        group.partition()
     us.restart()
     enable(us.server)
-    wait_for(lambda: us("SET", "s:during", 1) == "OK")
-    assert "site_clock_jumped" in problems(us.server)
+    if is_network_late:
+        wait_for(lambda: int(us.server.info("server")["uptime_in_seconds"]) > 4)
+        group.heal()
+    wait_for(lambda: "site_clock_jumped" in problems(us.server))
+    us.run("SET s:during 1")
     wait_for(lambda: eu("EXISTS", "s:during"))
     clock.jump(-3600)
     wait_for(lambda: "site_clock_jumped" not in problems(us.server))
@@ -403,6 +445,21 @@ def test_after_a_long_downtime_the_stamps_follow_the_clock(start, returning):
         enable(site.server)
         wait_for(lambda: site("SET", "s:k", site.name) == "OK")
         wait_for(lambda: "site_clock_jumped" not in problems(site.server))
+
+
+def test_a_site_whose_clock_is_slow_at_the_start_is_not_ready(start):
+    group, clock = SiteGroup(start), Clock()
+    eu, us = group.add(), group.add(surroundings=[clock])
+    group.form()
+    us.kill(signal.SIGTERM)
+    eu.run("SET s:k 1")
+    clock.jump(-3600)
+    us.restart()
+    us.wait_link(eu, "stopped", "site-max-clock-skew")
+    assert us.info()["service"] == "catching_up"
+    clock.jump(3600)
+    wait_service(us, "serving")
+    wait_for(lambda: us("GET", "s:k") == b"1")
 
 
 def test_a_jump_of_all_clocks_is_followed(start):

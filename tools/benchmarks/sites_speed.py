@@ -10,7 +10,8 @@ catch-up    both sites take a million writes during a partition. The times count
 absent      one site takes --writes SETs during a partition, and restarts before the other one catches up.
             A day at 1,000 writes per second is --writes 86400000.
 sessions    one site is away while the other, with a maxmemory of 32 MB, takes ten times as much in sessions of 4 KB that
-            expire after a second, at half of --rate. Each is followed by a write to a local key.
+            expire after a second, at half of --rate. Each is followed by a write to a local key. The absent site is
+            stopped, or it is paused so that its connections stay open.
 
 Values are 8 random numbers of 12 digits, from the range of the keys. The loads and AOF rewrites run on the last core, which
 on a machine with two cores is also that of the second site. It needs redis-benchmark, and $TMPDIR on a disk.
@@ -18,6 +19,7 @@ on a machine with two cores is also that of the second site. It needs redis-benc
 import argparse
 import itertools
 import os
+import signal
 import statistics
 import time
 from contextlib import ExitStack
@@ -151,12 +153,16 @@ def measure_absent(options: argparse.Namespace) -> None:
         print_markdown_table(header, [restarted, sizes("after the catch-up", pair.eu), sizes("the site that was absent", pair.us)])
 
 
-def measure_sessions(options: argparse.Namespace) -> None:
+def sessions_row(options: argparse.Namespace, is_paused: bool) -> list[str]:
     limit, value, errors, peak = 32 << 20, os.urandom(2048).hex(), 0, 0
     with ExitStack() as stack:
         pair, count = SitePair(stack, options.server), scaled(options, 10 * limit // len(value))
         expect("+OK", pair.eu.port, "CONFIG", "SET", "maxmemory", limit)
-        pair.us.stop()
+        if is_paused:
+            os.kill(pair.us.pid, signal.SIGSTOP)
+            stack.callback(os.kill, pair.us.pid, signal.SIGCONT)
+        else:
+            pair.us.stop()
         began = time.monotonic()
         for i in range(count):
             time.sleep(max(0, began + 2 * i / options.rate - time.monotonic()))
@@ -165,13 +171,21 @@ def measure_sessions(options: argparse.Namespace) -> None:
             if i % 100 == 0:
                 peak = max(peak, pair.eu.number("memory", "used_memory") - pair.eu.number("memory", "mem_not_counted_for_evict"))
         seconds, resident = time.monotonic() - began, pair.eu.peak_resident_bytes()
-        pair.us.respawn()
-        pair.us.wait_until_ready()
-        pair.connect()
+        if is_paused:
+            os.kill(pair.us.pid, signal.SIGCONT)
+        else:
+            pair.us.respawn()
+            pair.us.wait_until_ready()
+            pair.connect()
         pair.settle()
         pair.check_digests()
-    print_markdown_table(["sessions", "seconds", "errors", "peak data, MB", "peak resident, MB"],
-                         [[str(count), "%.0f" % seconds, str(errors), "%.1f" % (peak / 2 ** 20), "%.0f" % (resident / 2 ** 20)]])
+    return ["paused" if is_paused else "stopped", str(count), "%.0f" % seconds, str(errors), "%.1f" % (peak / 2 ** 20),
+            "%.0f" % (resident / 2 ** 20)]
+
+
+def measure_sessions(options: argparse.Namespace) -> None:
+    print_markdown_table(["the other site", "sessions", "seconds", "errors", "peak data, MB", "peak resident, MB"],
+                         [sessions_row(options, is_paused) for is_paused in (False, True)])
 
 
 PARTS = {"cpu": measure_cpu, "visibility": measure_visibility, "catch-up": measure_catch_up, "absent": measure_absent,

@@ -16,6 +16,8 @@ inline constexpr Metric kSites[] = {
     state("site_state", "keel_site_state"),
     describe("`serving`, `catching_up` or `must_rejoin`. In the last two, the server is not ready"),
     state("site_service", "keel_site_service"),
+    describe("The prefixes of the shared keys, separated by spaces"),
+    info_only("site_prefixes"),
     describe("Sites in the group, including this one"),
     gauge("site_count", "keel_sites"),
     describe("Uncompressed size of the journal, and `site-journal-size`"),
