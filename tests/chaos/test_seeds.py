@@ -57,6 +57,11 @@ def test_upgrade_from_the_previous_release(passes, older_server):
     passes("--seeds", "16-30", "--upgrade-from", older_server("f4801fab"))
 
 
+def test_upgrade_from_version_0_2(passes, older_server):
+    """Each topology twice."""
+    passes("--seeds", "31-40", "--upgrade-from", older_server("b2a4c412"))
+
+
 def test_upgrade_of_voters_with_acl_users(passes, older_server):
     """Each topology with voters three times. The replication user keeps the permissions that f4801fab documents."""
     passes("--seeds", "1,2,4,6,7,9,11,12,14", "--set=acl=yes", "--upgrade-from", older_server("f4801fab"))
