@@ -6,16 +6,18 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "protocol/base/bytes.h"
-#include "protocol/base/clock.h"
+#include "replication/sites/stamp.h"
 
 namespace keel::sites {
 
 struct Notice {
-    bool is_full = false;            // it cannot free memory for further data
-    bool feeds_absent_site = false;  // it sends records to a site from which it gets none
-    UnixMs jumped_to_ms = 0;         // its wall clock, while its StampClock ignores a jump
+    bool is_full = false;           // it cannot free memory for further data
+    bool wants_pause = false;       // it is short of memory, so a silent site should get no further records
+    UnixMs jumped_to_ms = 0;        // its wall clock, while its StampClock ignores a jump
+    std::vector<SiteId> cut_off{};  // the sites to which it sends no records
 
     // Nothing for an ordinary complaint.
     [[nodiscard]] static std::optional<Notice> parse(Bytes complaint);

@@ -81,6 +81,11 @@ Status InboundLink::take_frame(const Site& site, Bytes compressed) {
     return {};
 }
 
+const Notice& InboundLink::notice() const {
+    static const Notice kNothing;
+    return state_ == LinkState::up ? notice_ : kNothing;
+}
+
 bool InboundLink::awaits_first_frame(std::int64_t now_us) const {
     return !first_vector_ && state_ != LinkState::stopped && now_us < progress_us_ + kPatienceUs;
 }

@@ -44,7 +44,7 @@ class InboundLink {
     // From the last frame, also of an earlier connection.
     [[nodiscard]] const Greeting& sender() const { return sender_; }
     // Empty unless the link is up.
-    [[nodiscard]] Notice notice() const { return state_ == LinkState::up ? notice_ : Notice{}; }
+    [[nodiscard]] const Notice& notice() const;
     [[nodiscard]] bool awaits_first_frame(std::int64_t now_us) const;
     // The link is up, but several keepalives are missing. It may take until `site-timeout` to go down.
     [[nodiscard]] bool is_silent(std::int64_t now_us) const;

@@ -38,6 +38,7 @@ class OutboundLink {
     // Sends the error, and closes the connection.
     void end(Bytes code, Bytes cause) const;
 
+    bool is_newer_than_silence = false;  // of the opposite link, so its receiver is alive
     bool has_silent_receiver = false;
     bool is_paused = false;  // its frames carry no records because of that
 

@@ -62,9 +62,9 @@ bool SharedMemory::is_full() const {
            !evictor.waits_for_background() && !evictor.waits_for_tier() && deps_.own_writes.allows(OwnWrite::eviction);
 }
 
-bool SharedMemory::is_half_full() const {
+bool SharedMemory::may_run_short() const {
     const std::uint64_t max_bytes = deps_.settings.memory.max_bytes;
-    return max_bytes != 0 && deps_.memory_limit.evictor().used_bytes() > max_bytes / 2;
+    return max_bytes != 0 && deps_.memory_limit.evictor().used_bytes() > max_bytes / 4;
 }
 
 bool SharedMemory::is_rest_reserved() const {

@@ -27,7 +27,7 @@ class SharedMemory {
     [[nodiscard]] std::optional<std::int64_t> seconds_until_full() const;
     // They do now, so the other sites should add no data either.
     [[nodiscard]] bool is_full() const;
-    [[nodiscard]] bool is_half_full() const;
+    [[nodiscard]] bool may_run_short() const;
 
     // In each iteration: whether expired keys wait for a site that is absent.
     void set_keeps_expired(bool on) { keeps_expired_ = on; }

@@ -26,7 +26,7 @@ void SiteLinks::configure() {
 
 void SiteLinks::add_outbound(const Session& session, const Greeting& receiver) {
     outbound_.remove_if([&session](const OutboundLink& link) { return link.session() == &session; });
-    outbound_.emplace_back(deps_, stalls_, session.id, receiver);
+    outbound_.emplace_back(deps_, stalls_, session.id, receiver).is_newer_than_silence = true;
 }
 
 void SiteLinks::end_outbound(Bytes cause) const {
@@ -67,27 +67,57 @@ void SiteLinks::follow_silence(OutboundLink& link, std::int64_t now_us, bool may
     const bool is_silent = opposite != nullptr && opposite->is_silent(now_us);
     const bool is_down = opposite != nullptr && opposite->state() == LinkState::down;
     if (link.has_silent_receiver && is_down) return link.end(kUnavailableCode, "the opposite link has timed out");
-    link.is_paused = is_silent && (may_pause || link.is_paused);
-    link.has_silent_receiver = is_silent;
-    if ((is_down || is_silent) && !link.is_paused && link.next_work_us(durable(), now_us) != kNeverUs)
-        notice_.feeds_absent_site = true;
+    link.is_newer_than_silence = link.is_newer_than_silence && is_silent;
+    link.has_silent_receiver = is_silent && !link.is_newer_than_silence;
+    link.is_paused = link.has_silent_receiver && (may_pause || link.is_paused);
+}
+
+// A connected site relays records to all others, unless it says otherwise. Returns the absent sites that this one does not
+// send to.
+std::vector<SiteId> SiteLinks::follow_reach(std::int64_t now_us) {
+    std::vector<SiteId> cut_off;
+    const Group& group = site_.group();
+    for (const Member& member : group.members()) {
+        if (member.state == Member::State::removed || &member == &group.self()) continue;
+        const bool sends = std::ranges::any_of(outbound_, [&](const OutboundLink& link) {
+            return link.receiver().site == member.id && !holds_records(link) &&
+                   link.next_work_us(durable(), now_us) != kNeverUs;
+        });
+        const auto may_relay = [&](const InboundLink& link) {
+            return link.peer().name != member.name && link.state() != LinkState::down && !link.is_silent(now_us) &&
+                   !std::ranges::contains(link.notice().cut_off, member.id);
+        };
+        if (sends || std::ranges::any_of(inbound_, may_relay)) offered_.raise(Stamp{group.newest(), member.id});
+        if (!sends && is_absent(member, now_us)) cut_off.push_back(member.id);
+    }
+    return cut_off;
+}
+
+bool SiteLinks::is_absent(const Member& member, std::int64_t now_us) const {
+    const InboundLink* const link = inbound_from(member);
+    return link == nullptr || link->state() == LinkState::down || link->is_silent(now_us);
 }
 
 bool SiteLinks::send(std::int64_t now_us, JournalSpill& spill, const Situation& situation) {
-    if (std::exchange(notice_, situation.notice).is_full != situation.notice.is_full) {
-        for (OutboundLink& link : outbound_) link.hasten_keepalive(now_us);
-    }
     const std::int64_t end_us = deps_.clock.steady_us() + slices::kSiteSendingUs;
     bool has_output = durable_.update(site_, now_us);
     held_.vector = durable().vector;
     holds_all_ = situation.is_starting && may_have_forked(now_us);
-    for (OutboundLink& link : outbound_) follow_silence(link, now_us, situation.is_short_of_memory);
+    Notice notice = situation.notice;
+    notice.wants_pause = situation.is_short_of_memory && has_silent_site(now_us);
+    const auto wants_pause = [](const InboundLink& link) { return link.notice().wants_pause; };
+    for (OutboundLink& link : outbound_)
+        follow_silence(link, now_us, notice.wants_pause || std::ranges::any_of(inbound_, wants_pause));
     outbound_.remove_if([](const OutboundLink& link) { return link.session() == nullptr; });
-    if (std::ranges::any_of(inbound_, [](const InboundLink& link) { return link.notice().feeds_absent_site; }))
-        relayed_ = site_.group().newest();
+    notice.cut_off = follow_reach(now_us);
+    // The only other site has no use for these two.
+    if (std::ranges::count_if(site_.group().members(), &Member::is_active) <= 2) notice = situation.notice;
+    if (notice.is_full != notice_.is_full || notice.wants_pause != notice_.wants_pause ||
+        notice.cut_off != notice_.cut_off) {
+        for (OutboundLink& link : outbound_) link.hasten_keepalive(now_us);
+    }
+    notice_ = std::move(notice);
     for (OutboundLink& link : outbound_) {
-        if (!holds_records(link) && link.next_work_us(durable(), now_us) != kNeverUs)
-            offered_.raise(Stamp{site_.group().newest(), link.receiver().site});
         // One frame in each iteration would fall behind clients that pipeline.
         while (link.next_work_us(sendable(link), now_us) <= now_us) {
             send_frame(link, spill);
@@ -152,11 +182,10 @@ bool SiteLinks::has_silent_site(std::int64_t now_us) const {
 }
 
 bool SiteLinks::is_behind(std::int64_t now_us) const {
-    // If it refuses the records of all sites that answer, its own clock is probably slow.
-    const auto is_ahead = [](const InboundLink& link) {
-        return link.state() == LinkState::stopped && link.cause().contains("site-max-clock-skew");
-    };
-    if (std::ranges::any_of(inbound_, is_ahead) && !std::ranges::contains(inbound_, LinkState::up, &InboundLink::state))
+    // With a clock that is behind its own records, it would refuse those of the others, and give keys too short a TTL.
+    const Group& group = site_.group();
+    if (ms_of(group.newest()) - deps_.clock.wall_ms() > deps_.settings.sites.max_clock_skew_ms &&
+        std::ranges::count_if(group.members(), &Member::is_active) > 1)
         return true;
     return std::ranges::any_of(inbound_, [&](const InboundLink& link) {
         return site_.group().find_active(link.peer().name) != nullptr && link.is_behind(site_.group(), now_us);
@@ -195,14 +224,7 @@ ClockReports SiteLinks::clock_reports(UnixMs wall_ms) const {
 }
 
 Time SiteLinks::reach_of(const Member& member) const {
-    constexpr Time kSilence = 3000 * kTimePerMs;  // a connected site sends a heartbeat every second
-    const InboundLink* const link = inbound_from(member);
-    if (link != nullptr && link->state() != LinkState::down && !link->is_silent(deps_.clock.steady_us()))
-        return kMaxTime;
-    // Records that it has written after its last frame show that it is connected through a third site.
-    const Time offered = offered_.of(member.id);
-    const bool is_relayed = link == nullptr || member.last > link->sender().vector.of(member.id) + kSilence / 3;
-    return std::max({offered, relayed_, offered == 0 || is_relayed ? member.last + kSilence : 0});
+    return is_absent(member, deps_.clock.steady_us()) ? std::max(offered_.of(member.id), began_) : kMaxTime;
 }
 
 // A site that has not written yet may still be copying.

@@ -39,7 +39,7 @@ class SiteLinks {
     };
 
     SiteLinks(const Dependencies& deps, Site& site, StallAnnouncer& stalls)
-        : deps_(deps), site_(site), durable_(deps), stalls_(stalls) {}
+        : deps_(deps), site_(site), durable_(deps), stalls_(stalls), began_(site.group().newest()) {}
 
     // Keeps an inbound link to each other active site that has a `site-peer` line.
     void configure();
@@ -83,6 +83,8 @@ class SiteLinks {
     [[nodiscard]] const InboundLink* inbound_from(const Member& member) const;
     void send_frame(OutboundLink& link, JournalSpill& spill);
     [[nodiscard]] bool may_have_forked(std::int64_t now_us) const;
+    [[nodiscard]] std::vector<SiteId> follow_reach(std::int64_t now_us);
+    [[nodiscard]] bool is_absent(const Member& member, std::int64_t now_us) const;
     void follow_silence(OutboundLink& link, std::int64_t now_us, bool may_pause);
     [[nodiscard]] bool holds_records(const OutboundLink& link) const { return holds_all_ || link.is_paused; }
     [[nodiscard]] const JournalMark& sendable(const OutboundLink& link) const {
@@ -93,12 +95,12 @@ class SiteLinks {
     Site& site_;
     DurableJournal durable_;
     StallAnnouncer& stalls_;
+    const Time began_;  // earlier links may have sent everything up to it
     std::list<InboundLink> inbound_;
     std::list<OutboundLink> outbound_;
     JournalMark held_;  // for frames without records
     bool holds_all_ = false;
-    Time relayed_ = 0;       // the newest stamp while another site passed records on to an absent one
-    VersionVector offered_;  // by site: the newest stamp of this one while an outbound link to it could send
+    VersionVector offered_;  // by site: the newest stamp of this one while records could get there
     Notice notice_;          // of this site
     std::uint64_t buffer_bytes_ = 0;
     std::uint64_t wanted_bytes_ = 0;

@@ -173,7 +173,7 @@ bool SiteService::work_on_site() {
         if (has_changed) deps_.waiters.check(WaitReason::sites);
         if (status_.state() == sites::ServiceState::must_rejoin) links_->refuse_receivers(status_.rejoin_cause());
         has_changed =
-            links_->send(now_us, *spill_, {notice(), status_.is_starting(), memory_.is_half_full()}) || has_changed;
+            links_->send(now_us, *spill_, {notice(), status_.is_starting(), memory_.may_run_short()}) || has_changed;
     }
     spill_->work();
     slice_end_us_ = deps_.clock.steady_us();
@@ -181,7 +181,7 @@ bool SiteService::work_on_site() {
 }
 
 sites::Notice SiteService::notice() const {
-    return {.is_full = memory_retry_us_ != 0 || memory_.is_full(),
+    return {.is_full = memory_retry_us_ != 0 || memory_.is_full() || memory_.is_rest_reserved(),
             .jumped_to_ms = site_.clock().ignored_ms() != 0 ? deps_.keyspace.now() : 0};
 }
 

@@ -300,6 +300,29 @@ def test_an_expired_key_stays_for_a_site_that_receives_through_a_third(start):
     assert set(group.converge()) == {b"s:k"}
 
 
+def test_an_expired_key_that_was_sent_before_a_restart_stays(start):
+    eu, us = group = form_group(start)
+    group.block(us, eu)
+    wait_for(lambda: eu.info()["stable_age_ms"] > 6000, 30)
+    eu.run("SET s:k 1 PX 4000")
+    wait_for(lambda: us("PERSIST", "s:k") == 1)
+    group.partition()
+    eu.restart()
+    eu.run("CONFIG SET maxmemory 16mb; SETRANGE local 13000000 x; SET s:new 1 PX 4000")
+    wait_for(lambda: eu.server.info("stats")["expired_keys"] != "0")
+    group.heal()
+    assert set(group.converge()) == {b"s:k"}
+
+
+def test_a_silent_site_is_paused_for_a_third_one_that_is_short_of_memory(start):
+    eu, us, ap = group = form_group(start, 3, config={"site-timeout": 600_000})
+    eu.run("CONFIG SET maxmemory 16mb; SETRANGE local 13000000 x")
+    with group.partitioned(ap, silently=True):
+        wait_for(lambda: us("SET", "s:%s" % os.urandom(8).hex(), 1, "PX", 1) and eu.info()["stable_age_ms"] > 3000
+                 and int(eu.server.info("stats")["expired_keys"]) > 20)
+    assert group.converge() == {}
+
+
 def test_an_expired_key_that_the_absent_site_has_stays_although_memory_is_short(start):
     eu, us = group = form_group(start)
     eu.run("SET s:extended 1")
@@ -454,7 +477,9 @@ def test_a_site_whose_clock_is_slow_at_the_start_is_not_ready(start):
     us.kill(signal.SIGTERM)
     eu.run("SET s:k 1")
     clock.jump(-3600)
-    us.restart()
+    with group.partitioned():
+        us.restart()
+        wait_for(lambda: int(us.server.info("server")["uptime_in_seconds"]) > 4)
     us.wait_link(eu, "stopped", "site-max-clock-skew")
     assert us.info()["service"] == "catching_up"
     clock.jump(3600)

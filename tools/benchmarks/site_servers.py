@@ -82,13 +82,16 @@ class SitePair:
         """Until each site shows the earlier writes of the other one, which arrive in order. Returns the times of that."""
         times: dict[AofServer, float] = {}
 
+        def writes_marker(server: AofServer) -> bool:
+            return not call(server.port, "INCR", "key:marker", timeout=TIMEOUT_S).startswith("-")
+
         def has_marker(server: AofServer) -> bool:
             if call(server.port, "GET", "key:marker") == str(self._markers):
                 times.setdefault(server, time.monotonic())
             return server in times
 
         for server in self.servers:
-            call(server.port, "INCR", "key:marker", timeout=TIMEOUT_S)
+            wait_while_running(self.servers, "room for a write", lambda: writes_marker(server), 60, poll_s=0.05)
             self._markers += 1
         self._wait_for_both("the other site's writes", has_marker)
         return [times[server] for server in self.servers]
