@@ -30,21 +30,21 @@ namespace {
 
 constexpr std::uint64_t kKernelBytesPerSocket = 4096;  // without its buffers
 
-std::uint64_t count_sockets(const Server& server) { return server.clients.count() + server.primary_port->sockets(); }
+std::uint64_t count_sockets(const Server& server) {
+    return server.clients.count() + server.clients.unix_sockets().closed_count() + server.primary_port->sockets();
+}
 constexpr std::uint64_t kBytesPerPageTableByte = 512;
 
 std::uint64_t excess_over(std::uint64_t bytes, std::uint64_t others) { return bytes - std::min(bytes, others); }
 
-// Of filters and sketches, where a short write can touch thousands of pages. used_memory() has them, but not the holes.
-// So are the tier's buffers while its threads fill them. The allocator's other untouched pages are mostly padding.
+// The pages that the allocator has taken, but that are not resident. Most are padding, and stay so.
 std::uint64_t untouched_bytes(const FootprintSample& sample, const overflow::Figures& file,
                               std::optional<std::int64_t>& untaken_bytes) {
     constexpr std::int64_t kMaxUntakenBytes = std::int64_t{8} << 20;  // stacks, static data, the allocator's records
     const auto resident = static_cast<std::int64_t>(sample.anonymous_bytes + file.bytes - file.shared_bytes);
     if (!untaken_bytes) untaken_bytes = std::min(resident - file.taken_bytes, kMaxUntakenBytes);
     const std::int64_t untouched = sample.anonymous_bytes == 0 ? 0 : *untaken_bytes + file.taken_bytes - resident;
-    return std::min(static_cast<std::uint64_t>(std::max<std::int64_t>(untouched, 0)),
-                    ZeroedBuffer::total_bytes() + cold::usage.buffer_bytes);
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(untouched, 0));
 }
 
 }  // namespace
@@ -148,7 +148,7 @@ bool MemoryAccounts::has_room_for_connection() const {
     const ClientSet& clients = server_.clients;
     const std::uint64_t sockets = count_sockets(server_);
     if (sockets < ClientLimits::kAlwaysAccepted) return true;
-    const std::uint64_t bytes = clients.idle_bytes() + sockets * kKernelBytesPerSocket;
+    const std::uint64_t bytes = clients.idle_bytes() + sockets * kKernelBytesPerSocket + unix_buffer_bytes();
     // An idle connection is never closed for memory, so only eviction could make up for too many.
     const std::uint64_t pool = server_.keyspace.pool.size_bytes;
     const MemoryGuard::Restrictions& now = guard.restrictions();
@@ -196,30 +196,31 @@ void MemoryAccounts::limit_child(std::uint64_t footprint_bytes) {
         is_limited ? excess_over(sample_.faulted_bytes + end_bytes, footprint_bytes) : UINT64_MAX);
 }
 
-// The buffer of a closed connection stays until its client has read it, so the count falls only after a while.
-std::uint64_t MemoryAccounts::unix_buffer_bytes() {
-    constexpr std::int64_t kLingerUs = 10'000'000;
-    const std::size_t count = server_.clients.unix_count();
-    if (count == 0 && unix_peak_ == 0) return 0;
-    if (const std::int64_t now_us = server_.clock.steady_us(); count >= unix_peak_ || now_us >= unix_peak_end_us_) {
-        unix_peak_ = count;
-        unix_peak_end_us_ = now_us + kLingerUs;
-    }
+std::uint64_t MemoryAccounts::unix_buffer_bytes() const {
     const std::uint64_t limit = server_.settings.memory.limit_bytes;
-    return limit == 0 ? 0 : unix_buffers::total_bytes(unix_peak_, limit);
+    return limit == 0 ? 0 : unix_buffers::total_bytes(server_.clients.unix_sockets().count(), limit);
 }
 
 // Memory that is allocated but untouched, or swapped out, can become resident at any time.
 std::uint64_t MemoryAccounts::measure_footprint() {
+    const std::int64_t taken_before = overflow::figures().taken_bytes;
     sample_ = sampler_.sample();
     measure_child();
     const overflow::Figures file = overflow::figures();
     const std::uint64_t untouched = untouched_bytes(sample_, file, untaken_bytes_);
-    const std::uint64_t own = std::max(sample_.anonymous_bytes + file.bytes + untouched, used_memory());
+    // In filters and sketches, a short write can touch thousands of pages. used_memory() has them, but not the holes.
+    const std::uint64_t resident = sample_.anonymous_bytes + file.bytes;
+    const std::uint64_t zeroed = std::min(untouched, ZeroedBuffer::total_bytes());
+    const std::uint64_t own = std::max(resident + zeroed, used_memory());
+    // A thread may be about to fill its buffer, and the allocator reuses freed pages without a hook.
+    const std::uint64_t recent =
+        overflow_.recently_untouched(std::max(taken_before, file.taken_bytes), resident - file.shared_bytes);
+    const std::uint64_t pending = std::max(zeroed + recent, std::min(untouched, zeroed + cold::usage.buffer_bytes));
+    const std::uint64_t granted = excess_over(resident + pending, own);
     const std::uint64_t page_tables = own / kBytesPerPageTableByte * (child_.own_bytes == 0 ? 1 : 2);
     const std::uint64_t sockets = count_sockets(server_) * kKernelBytesPerSocket + socket_bytes_ + unix_buffer_bytes();
     const std::uint64_t footprint = own + child_.own_bytes + page_tables + sockets;
-    overflow_.note_footprint(footprint - file.shared_bytes, file.taken_bytes, guard.margin_bytes());
+    overflow_.note_footprint(footprint + granted - file.shared_bytes, file.taken_bytes, guard.margin_bytes());
     limit_child(footprint);
     return footprint;
 }

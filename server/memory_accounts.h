@@ -60,7 +60,7 @@ class MemoryAccounts final : public MemoryGuard::Host {
     void measure_tables();
     void measure_child();
     void limit_child(std::uint64_t footprint_bytes);
-    std::uint64_t unix_buffer_bytes();
+    [[nodiscard]] std::uint64_t unix_buffer_bytes() const;
     void follow_machine();
     void derive_sizes();
 
@@ -81,8 +81,6 @@ class MemoryAccounts final : public MemoryGuard::Host {
     std::optional<std::int64_t> untaken_bytes_;  // the constant of overflow::Figures::taken_bytes
     Child child_;
     std::uint64_t socket_bytes_ = 0;
-    std::size_t unix_peak_ = 0;  // clients
-    std::int64_t unix_peak_end_us_ = 0;
     // Of an empty server, the functions, and the tables beyond the averages that keys are charged.
     std::uint64_t slow_bytes_ = 0;
     std::uint64_t measured_key_bytes_ = 0;  // Namespaces::bytes() when that was measured

@@ -149,8 +149,7 @@ bool SmallHeap::has_excess_slabs() const noexcept {
 // Few spare slabs are kept as they are: new cells come as often as old ones go.
 bool SmallHeap::return_pages(Slab* run, unsigned index) noexcept {
     const std::span<char> pages = returnable_pages(run, index);
-    if (madvise(pages.data(), pages.size(), MADV_DONTNEED) != 0) return false;
-    overflow::count_pages(-std::ssize(pages));
+    if (!overflow::return_pages(pages.data(), pages.size())) return false;
     run->returned |= 1U << index;
     ++returned_slabs_;
     return true;

@@ -171,8 +171,6 @@ void become_child() {
     if (g_max_taken_bytes != kNoLimit) set_max_taken(g_taken_bytes + (g_max_taken_bytes - g_taken_bytes) / 4);
 }
 
-#if defined(KEEL_JEMALLOC)
-
 // Returns how many of the bytes were shared, or nothing if the pages stay as they are.
 [[gnu::cold]] std::optional<std::uint64_t> remove_ranges(std::uintptr_t begin, std::uintptr_t end) {
     const std::lock_guard lock{g_lock};
@@ -195,13 +193,15 @@ void become_child() {
 }
 
 // Returns true if the pages now read as zeros, which those of a file would not after madvise() alone.
-bool return_pages(void* address, std::uint64_t bytes) {
+bool decommit_pages(void* address, std::uint64_t bytes) {
     if (::madvise(address, bytes, MADV_DONTNEED) != 0 || g_file.is_child) return false;
     const auto begin = reinterpret_cast<std::uintptr_t>(address);
     const std::optional<std::uint64_t> from_file = g_total_bytes == 0 ? 0 : remove_ranges(begin, begin + bytes);
     if (from_file) count_pages(-static_cast<std::int64_t>(bytes - *from_file));
     return from_file.has_value();
 }
+
+#if defined(KEEL_JEMALLOC)
 
 // By default, jemalloc calls no hook when it uses retained addresses again. It does if they are reported as decommitted.
 // Its hooks return true for a failure.
@@ -271,7 +271,7 @@ class Hooks {
     }
     static bool decommit(extent_hooks_t* /*hooks*/, void* address, std::size_t /*size*/, std::size_t offset,
                          std::size_t bytes, unsigned /*arena*/) {
-        return !return_pages(static_cast<char*>(address) + offset, bytes);
+        return !decommit_pages(static_cast<char*>(address) + offset, bytes);
     }
     // The default also allows every merge of mapped memory. But in a thread that has only freed so far, it allocates the
     // thread's cache, and deadlocks on the mutex that its caller holds.
@@ -349,6 +349,13 @@ void bring_back(std::uint64_t max_bytes) noexcept {
 
 void take_pages(void* address, std::size_t bytes) noexcept {
     if (!exceeds_room(bytes) || !move_to_file(address, bytes)) count_pages(static_cast<std::int64_t>(bytes));
+}
+
+// Pages that stayed mapped from the file could not overflow again.
+bool return_pages(void* address, std::size_t bytes) noexcept {
+    if (!g_file.is_child) return decommit_pages(address, bytes);
+    count_pages(-static_cast<std::int64_t>(bytes));
+    return ::madvise(address, bytes, MADV_DONTNEED) == 0;
 }
 
 void count_pages(std::int64_t bytes) noexcept { g_taken_bytes.fetch_add(bytes, std::memory_order_relaxed); }

@@ -49,10 +49,11 @@ void log_use(std::uint64_t bytes);
 // Moves up to `max_bytes` back into memory, if everything in the file fits.
 void bring_back(std::uint64_t max_bytes) noexcept;
 
-// For a heap that returns the pages of a live allocation to the kernel by itself. It is about to use these pages again,
-// and needs none of their contents.
+// For a heap that returns the pages of a live allocation to the kernel by itself. Returns false if they stay.
+[[nodiscard]] bool return_pages(void* address, std::size_t bytes) noexcept;
+// It is about to use these pages again, and needs none of their contents.
 void take_pages(void* address, std::size_t bytes) noexcept;
-// It reports returned pages with a negative count, and adds them again before it frees their allocation.
+// It adds the returned pages again before it frees their allocation.
 void count_pages(std::int64_t bytes) noexcept;
 
 // fork(), or -1 with ENOMEM while the contents of the file do not fit in memory.

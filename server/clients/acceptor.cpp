@@ -36,7 +36,7 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
     if (incoming.unix_socket) {
         accepted.peer = accepted.local = fmt::format("{}:0", incoming.listen_address);
         if (const std::uint64_t limit = settings_.memory.limit_bytes; limit != 0) {
-            const std::uint64_t size = unix_buffers::next_size(clients_.unix_count(), limit);
+            const std::uint64_t size = unix_buffers::next_size(clients_.unix_sockets().count(), limit);
             set_option(socket, SOL_SOCKET, SO_SNDBUF, static_cast<int>(size / 2));  // Linux doubles it
         }
     } else {
@@ -48,7 +48,10 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
         }
     }
     const std::uint32_t max_clients = settings_.clients.max_clients;
-    const auto is_full = [&] { return clients_.count() >= max_clients + reserved_.count() || !has_room_(); };
+    const auto is_full = [&] {
+        const std::size_t descriptors = clients_.count() + clients_.unix_sockets().closed_count();
+        return descriptors >= max_clients + reserved_.count() || !has_room_();
+    };
     if (is_full()) clients_.close_gone();
     if (is_full()) clients_.close_abandoned();
     const bool needs_reserve = is_full();

@@ -55,7 +55,7 @@ Session& ClientSet::adopt(Accepted accepted) {
     session.peer_address = std::move(accepted.peer);
     session.local_address = std::move(accepted.local);
     session.unix_socket = accepted.unix_socket;
-    unix_count_ += session.unix_socket ? 1 : 0;
+    if (session.unix_socket) unix_sockets_.note_open();
     session.loopback = accepted.loopback;
     session.tls = tls;
     session.port = accepted.port;
@@ -198,6 +198,7 @@ void ClientSet::flush() {
 void ClientSet::cron(std::int64_t now_ms) {
     limits_.cron(now_ms);
     offload_.cron();
+    unix_sockets_.sweep();
 }
 
 // ---- Closing connections ----
@@ -218,7 +219,6 @@ void ClientSet::close(Session& session, bool politely) {
 void ClientSet::bury(Connection& connection) {
     if (connection.buried) return;
     connection.buried = true;
-    unix_count_ -= connection.unix_socket ? 1 : 0;
     limits_.release(connection);
     shares_.release(connection);
     sockets_.remove(connection);
@@ -243,6 +243,7 @@ bool ClientSet::close_largest(std::uint64_t bytes) {
 
 void ClientSet::hang_up(Connection& connection) {
     if (connection.tls != nullptr) connection.tls->say_goodbye(connection.fd);
+    if (connection.unix_socket) unix_sockets_.note_close(connection.fd);
     ::close(std::exchange(connection.fd, -1));
 }
 

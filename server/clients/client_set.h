@@ -35,6 +35,7 @@
 #include "server/clients/run_queue.h"
 #include "server/clients/turn_budget.h"
 #include "server/clients/write_queue.h"
+#include "server/clients/unix_sockets.h"
 #include "server/core/shares.h"
 #include "server/session/sessions.h"
 
@@ -88,7 +89,7 @@ class ClientSet final : public Sessions {
     // ---- For commands ----
 
     [[nodiscard]] std::size_t count() const { return by_id_.size() - graves_.size(); }
-    [[nodiscard]] std::size_t unix_count() const { return unix_count_; }
+    [[nodiscard]] const UnixSockets& unix_sockets() const { return unix_sockets_; }
     // Closes clients that hung up before now, without waiting for the turn that would notice it. To be called while Asio
     // is polled, when a newcomer finds no place.
     void close_gone();
@@ -161,7 +162,7 @@ class ClientSet final : public Sessions {
     void free_buried();
     void free_output(Connection& connection);
     void bury(Connection& connection);
-    static void hang_up(Connection& connection);
+    void hang_up(Connection& connection);
 
     const SettingsView settings_;
     Stats& stats_;
@@ -170,7 +171,7 @@ class ClientSet final : public Sessions {
     std::uint64_t next_id_ = 1;
     ConnectionMap by_id_;
     std::vector<Connection*> graves_;  // closed, but not freed yet
-    std::size_t unix_count_ = 0;
+    UnixSockets unix_sockets_;
     std::function<void(Session&)> on_open_;
     std::function<void(Session&)> on_close_;
 

@@ -13,12 +13,12 @@
 
 namespace keel::unix_buffers {
 
-// As getsockopt() reports them. The first is the default of Linux.
-inline constexpr std::array<std::uint64_t, 3> kSizes{212'992, 32'768, 8192};
+// As getsockopt() reports them. The first is the default of Linux, and the last its minimum.
+inline constexpr std::array<std::uint64_t, 3> kSizes{212'992, 32'768, 4608};
 
-// Each size but the last may take a 32nd of the limit.
+// Each size but the last may take a 64th of the limit.
 [[nodiscard]] constexpr std::uint64_t max_clients(std::uint64_t size, std::uint64_t limit_bytes) {
-    return size == kSizes.back() ? UINT64_MAX : limit_bytes / 32 / size;
+    return size == kSizes.back() ? UINT64_MAX : limit_bytes / 64 / size;
 }
 
 // For a new client beside that many others.

@@ -62,6 +62,12 @@ void OverflowWatch::note_footprint(std::uint64_t footprint_bytes, std::int64_t t
     overflow::set_max_taken(taken_bytes + static_cast<std::int64_t>(line) - static_cast<std::int64_t>(footprint_bytes));
 }
 
+std::uint64_t OverflowWatch::recently_untouched(std::int64_t taken_bytes, std::uint64_t resident_bytes) {
+    const std::int64_t untouched = taken_bytes - static_cast<std::int64_t>(resident_bytes);
+    least_untouched_[1] = std::min(least_untouched_[1], untouched);
+    return static_cast<std::uint64_t>(untouched - std::ranges::min(least_untouched_));
+}
+
 void OverflowWatch::cron(std::int64_t now_us) {
     constexpr std::uint64_t kSliceBytes = std::uint64_t{2} << 20;
     constexpr std::int64_t kLogEveryUs = 10'000'000;
@@ -73,6 +79,11 @@ void OverflowWatch::cron(std::int64_t now_us) {
         overflow::probe();
     }
     const overflow::Figures figures = overflow::figures();
+    if (now_us >= next_period_us_) {
+        constexpr std::int64_t kDecayUs = 2'000'000;  // twice the time after which the allocator returns unused pages
+        least_untouched_ = {least_untouched_[1], INT64_MAX};
+        next_period_us_ = now_us + kDecayUs;
+    }
     if (now_us < next_log_us_ || (figures.total_bytes == logged_bytes_ && figures.last_error == logged_error_)) return;
     next_log_us_ = now_us + kLogEveryUs;
     overflow::log_use(figures.total_bytes - std::exchange(logged_bytes_, figures.total_bytes));

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """What a command allocates beyond `memory-limit` goes to an overflow file. DEBUG POPULATE stands for any such command."""
+import concurrent.futures
 import contextlib
 import os
 import pathlib
@@ -12,7 +13,7 @@ import pytest
 
 import aof
 import metrics_port
-from full_cache import CONFIG, LIMIT, MB, connect, fill_cache, number
+from full_cache import CONFIG, LIMIT, MB, connect, fill_cache, is_oom, number
 from keel import BINARY, hang_timeout, info_of, keel_only, plain_only, wait_for
 from resp import Client, Closed
 from slicing import finish_snapshot
@@ -179,6 +180,44 @@ def test_unread_replies_on_the_unix_socket_stay_within_a_cgroup(start, tmp_path_
             reader.send("GET", "page")
         wait_for(lambda: info_of(c, "commandstats").get("cmdstat_get", "").startswith("calls=300,"))
         assert all(reader.read() == page for reader in readers)
+    assert not cgroup.killed()
+
+
+def test_closed_clients_of_the_unix_socket_count_until_they_release_their_replies(start, tmp_path_factory):
+    cgroup, path = MemoryLimit(LIMIT // MB), tmp_path_factory.mktemp("u") / "s"
+    server = started(start, {**CONFIG, "memory-limit": "auto", "unixsocket": path}, surroundings=[cgroup])
+    with connect(server) as c:
+        c("SET", "page", secrets.token_bytes(200_000))
+        fill_cache(c)
+        descriptors = len(os.listdir(f"/proc/{server.pid}/fd"))
+        with contextlib.ExitStack() as stack:
+            for _ in range(300):
+                reader = stack.enter_context(Client(path=str(path)))
+                reader_id = reader("CLIENT", "ID")
+                reader.send("GET", "page")
+                assert reader.line() == b"$200000" and c("CLIENT", "KILL", "ID", reader_id) == 1
+            assert reader.closed_within(hang_timeout(10))
+        wait_for(lambda: len(os.listdir(f"/proc/{server.pid}/fd")) <= descriptors + 2)
+    assert not cgroup.killed()
+
+
+def test_the_threads_of_a_tier_get_no_page_twice(start):
+    """They fill their large buffers only after the server has measured its resident memory."""
+    cgroup = MemoryLimit(256)
+    server = started(start, {"maxmemory": "auto", "tier-mode": "disk", "tier-max-size": "1gb"}, surroundings=[cgroup])
+    value = secrets.token_bytes(28 * MB)
+    with connect(server) as c:
+        for key in range(8):
+            for first in range(0, 28_000, 500):
+                fields = [word for i in range(first, first + 500) for word in (i, value[1000 * i:1000 * i + 1000])]
+                wait_for(lambda: not is_oom(c("HSET", key, *fields)), 60)
+
+    def read(first):
+        with connect(server) as reader:
+            replies = [reader("HGET", key % 8, 1) for key in range(first, first + 6)]
+        return all(is_oom(reply) or reply == value[1000:2000] for reply in replies)
+    with concurrent.futures.ThreadPoolExecutor(3) as readers:
+        assert all(readers.map(read, [0, 3, 6]))
     assert not cgroup.killed()
 
 
