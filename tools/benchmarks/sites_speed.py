@@ -154,7 +154,7 @@ def measure_absent(options: argparse.Namespace) -> None:
 
 
 def sessions_row(options: argparse.Namespace, is_paused: bool) -> list[str]:
-    limit, value, errors, peak = 32 << 20, os.urandom(2048).hex(), 0, 0
+    limit, value, errors, peak = 32 << 20, os.urandom(2048).hex(), [0, 0], 0
     with ExitStack() as stack:
         pair, count = SitePair(stack, options.server), scaled(options, 10 * limit // len(value))
         expect("+OK", pair.eu.port, "CONFIG", "SET", "maxmemory", limit)
@@ -167,7 +167,7 @@ def sessions_row(options: argparse.Namespace, is_paused: bool) -> list[str]:
         for i in range(count):
             time.sleep(max(0, began + 2 * i / options.rate - time.monotonic()))
             requests: list[Request] = [("SET", f"key:{i}", value, "PX", 1000), ("INCR", "local")]
-            errors += sum(call(pair.eu.port, *request).startswith("-") for request in requests)
+            errors = [before + call(pair.eu.port, *request).startswith("-") for before, request in zip(errors, requests)]
             if i % 100 == 0:
                 peak = max(peak, pair.eu.number("memory", "used_memory") - pair.eu.number("memory", "mem_not_counted_for_evict"))
         seconds, resident = time.monotonic() - began, pair.eu.peak_resident_bytes()
@@ -179,13 +179,13 @@ def sessions_row(options: argparse.Namespace, is_paused: bool) -> list[str]:
             pair.connect()
         pair.settle()
         pair.check_digests()
-    return ["paused" if is_paused else "stopped", str(count), "%.0f" % seconds, str(errors), "%.1f" % (peak / 2 ** 20),
+    return ["paused" if is_paused else "stopped", str(count), "%.0f" % seconds, *map(str, errors), "%.1f" % (peak / 2 ** 20),
             "%.0f" % (resident / 2 ** 20)]
 
 
 def measure_sessions(options: argparse.Namespace) -> None:
-    print_markdown_table(["the other site", "sessions", "seconds", "errors", "peak data, MB", "peak resident, MB"],
-                         [sessions_row(options, is_paused) for is_paused in (False, True)])
+    print_markdown_table(["the other site", "sessions", "seconds", "refused sessions", "refused local writes", "peak data, MB",
+                          "peak resident, MB"], [sessions_row(options, is_paused) for is_paused in (False, True)])
 
 
 PARTS = {"cpu": measure_cpu, "visibility": measure_visibility, "catch-up": measure_catch_up, "absent": measure_absent,
