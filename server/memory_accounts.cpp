@@ -30,9 +30,7 @@ namespace {
 
 constexpr std::uint64_t kKernelBytesPerSocket = 4096;  // without its buffers
 
-std::uint64_t count_sockets(const Server& server) {
-    return server.clients.count() + server.clients.unix_sockets().closed_count() + server.primary_port->sockets();
-}
+std::uint64_t count_sockets(const Server& server) { return server.clients.count() + server.primary_port->sockets(); }
 constexpr std::uint64_t kBytesPerPageTableByte = 512;
 
 std::uint64_t excess_over(std::uint64_t bytes, std::uint64_t others) { return bytes - std::min(bytes, others); }
@@ -144,11 +142,11 @@ PoolUse MemoryAccounts::pool_use() const {
     return use;
 }
 
-bool MemoryAccounts::has_room_for_connection() const {
+bool MemoryAccounts::has_room_for_connection(bool is_unix) const {
     const ClientSet& clients = server_.clients;
     const std::uint64_t sockets = count_sockets(server_);
-    if (sockets < ClientLimits::kAlwaysAccepted) return true;
-    const std::uint64_t bytes = clients.idle_bytes() + sockets * kKernelBytesPerSocket + unix_buffer_bytes();
+    if (sockets + (is_unix ? clients.unix_sockets().closed_count() : 0) < ClientLimits::kAlwaysAccepted) return true;
+    const std::uint64_t bytes = clients.idle_bytes() + sockets * kKernelBytesPerSocket + unix_buffer_bytes(is_unix);
     // An idle connection is never closed for memory, so only eviction could make up for too many.
     const std::uint64_t pool = server_.keyspace.pool.size_bytes;
     const MemoryGuard::Restrictions& now = guard.restrictions();
@@ -196,9 +194,13 @@ void MemoryAccounts::limit_child(std::uint64_t footprint_bytes) {
         is_limited ? excess_over(sample_.faulted_bytes + end_bytes, footprint_bytes) : UINT64_MAX);
 }
 
-std::uint64_t MemoryAccounts::unix_buffer_bytes() const {
+std::uint64_t MemoryAccounts::unix_buffer_bytes(bool with_closed) const {
+    const UnixSockets& sockets = server_.clients.unix_sockets();
     const std::uint64_t limit = server_.settings.memory.limit_bytes;
-    return limit == 0 ? 0 : unix_buffers::total_bytes(server_.clients.unix_sockets().count(), limit);
+    if (limit == 0) return 0;
+    if (!with_closed) return unix_buffers::total_bytes(sockets.open_count(), limit);
+    return unix_buffers::total_bytes(sockets.buffer_count(), limit) + sockets.small_bytes() +
+           sockets.closed_count() * kKernelBytesPerSocket;
 }
 
 // Memory that is allocated but untouched, or swapped out, can become resident at any time.

@@ -30,7 +30,7 @@ class MemoryAccounts final : public MemoryGuard::Host {
     [[nodiscard]] std::uint64_t data_bytes() const override;
     [[nodiscard]] PoolUse pool_use() const;
     // Whether one more idle connection is within the connections' half of the pool.
-    [[nodiscard]] bool has_room_for_connection() const;
+    [[nodiscard]] bool has_room_for_connection(bool is_unix = false) const;
 
     // When the server has been built.
     void measure_empty_server();
@@ -60,7 +60,7 @@ class MemoryAccounts final : public MemoryGuard::Host {
     void measure_tables();
     void measure_child();
     void limit_child(std::uint64_t footprint_bytes);
-    [[nodiscard]] std::uint64_t unix_buffer_bytes() const;
+    [[nodiscard]] std::uint64_t unix_buffer_bytes(bool with_closed = true) const;
     void follow_machine();
     void derive_sizes();
 

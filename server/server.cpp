@@ -191,7 +191,8 @@ Server::Server(Config& configuration, const Clock& machine_clock, ProcessFacts p
                                    [host](const repl::Voter& voter) { return voter.address.host == host; });
     });
     clients.on_closed_for_memory([this] { memory.guard.note_closed_client(); });
-    acceptor.set_room_check([this] { return memory.has_room_for_connection() && primary_port->has_room(); });
+    acceptor.set_room_check(
+        [this](bool is_unix) { return memory.has_room_for_connection(is_unix) && primary_port->has_room(); });
     after_command.set_events(&key_events);
     after_command.set_keyspace(&keyspace);
     after_command.set_blocking(&blocking);

@@ -36,7 +36,7 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
     if (incoming.unix_socket) {
         accepted.peer = accepted.local = fmt::format("{}:0", incoming.listen_address);
         if (const std::uint64_t limit = settings_.memory.limit_bytes; limit != 0) {
-            const std::uint64_t size = unix_buffers::next_size(clients_.unix_sockets().count(), limit);
+            const std::uint64_t size = unix_buffers::next_size(clients_.unix_sockets().buffer_count(), limit);
             set_option(socket, SOL_SOCKET, SO_SNDBUF, static_cast<int>(size / 2));  // Linux doubles it
         }
     } else {
@@ -49,8 +49,10 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
     }
     const std::uint32_t max_clients = settings_.clients.max_clients;
     const auto is_full = [&] {
-        const std::size_t descriptors = clients_.count() + clients_.unix_sockets().closed_count();
-        return descriptors >= max_clients + reserved_.count() || !has_room_();
+        // Connections that a client has leaked must not lock out those of other listeners.
+        const std::size_t leaked = clients_.unix_sockets().closed_count();
+        if (incoming.unix_socket && leaked > max_clients / 4) return true;
+        return clients_.count() + leaked >= max_clients + reserved_.count() || !has_room_(incoming.unix_socket);
     };
     if (is_full()) clients_.close_gone();
     if (is_full()) clients_.close_abandoned();
@@ -81,10 +83,27 @@ void ClientAcceptor::on_connection(const Incoming& incoming) {
 
 void ClientAcceptor::after_accepting() { clients_.flush(); }
 
+// Each message takes the server's memory until its client reads it or closes.
+bool ClientAcceptor::may_explain_on_unix_socket() {
+    constexpr int kMaxMessages = 1024;
+    constexpr std::chrono::minutes kPause{10};
+    const auto now = std::chrono::steady_clock::now();
+    if (now - std::exchange(last_unix_refusal_, now) > kPause) unix_messages_ = 0;
+    if (unix_messages_ == kMaxMessages) return false;
+    const std::size_t leaked = clients_.unix_sockets().closed_count();
+    if (unix_messages_++ == 0 && leaked != 0) {
+        log_warning(
+            "Refusing clients on the Unix socket. {} closed connections still take memory and descriptors, because "
+            "their clients have neither read the last replies nor closed them",
+            leaked);
+    }
+    return true;
+}
+
 void ClientAcceptor::refuse(const Incoming& incoming, Bytes peer, Bytes error) {
     if (incoming.tls) {
         log_verbose("Refused {} before its TLS handshake: {}", peer, error);
-    } else {
+    } else if (!incoming.unix_socket || may_explain_on_unix_socket()) {
         const std::string line = fmt::format("-{}\r\n", error);
         static_cast<void>(::send(incoming.socket, line.data(), line.size(), MSG_NOSIGNAL));
     }

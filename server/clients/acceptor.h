@@ -8,6 +8,7 @@
 #include "server/clients/reserved_connections.h"
 #include "server/net/listener.h"
 
+#include <chrono>
 #include <functional>
 #include <utility>
 
@@ -30,10 +31,11 @@ class ClientAcceptor final : public ConnectionSink {
     void after_accepting() override;
     // Whether protected mode refuses clients from other machines.
     [[nodiscard]] bool is_protected() const;
-    // While it returns false, new clients are treated as they are at `maxclients`.
-    void set_room_check(std::function<bool()> has_room) { has_room_ = std::move(has_room); }
+    // While it returns false, new clients are treated as they are at `maxclients`. Its argument: on the Unix socket.
+    void set_room_check(std::function<bool(bool)> has_room) { has_room_ = std::move(has_room); }
 
   private:
+    [[nodiscard]] bool may_explain_on_unix_socket();
     void refuse(const Incoming& incoming, Bytes peer, Bytes error);
 
     ClientSet& clients_;
@@ -42,7 +44,9 @@ class ClientAcceptor final : public ConnectionSink {
     const acl::Users& users_;
     const SettingsView& settings_;
     Stats& stats_;
-    std::function<bool()> has_room_ = [] { return true; };
+    std::function<bool(bool)> has_room_ = [](bool /*is_unix*/) { return true; };
+    int unix_messages_ = 0;  // of refusals, since a pause without any
+    std::chrono::steady_clock::time_point last_unix_refusal_;
 };
 
 }  // namespace keel

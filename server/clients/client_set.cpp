@@ -198,7 +198,7 @@ void ClientSet::flush() {
 void ClientSet::cron(std::int64_t now_ms) {
     limits_.cron(now_ms);
     offload_.cron();
-    unix_sockets_.sweep();
+    unix_sockets_.sweep(256);
 }
 
 // ---- Closing connections ----

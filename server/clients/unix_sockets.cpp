@@ -9,41 +9,48 @@
 
 #include <algorithm>
 
+#include "server/clients/unix_buffers.h"
+
 namespace keel {
 
 namespace {
 
-// More than a short reply, such as that of QUIT.
-bool has_unread_output(int socket) {
-    constexpr int kNegligibleBytes = 2048;
+// Including the kernel's overhead.
+std::size_t unread_output_bytes(int socket) {
     int bytes = 0;
-    return ::ioctl(socket, SIOCOUTQ, &bytes) == 0 && bytes > kNegligibleBytes;
+    return ::ioctl(socket, SIOCOUTQ, &bytes) == 0 ? static_cast<std::size_t>(bytes) : 0;
 }
 
 }  // namespace
 
 UnixSockets::~UnixSockets() {
-    for (const int socket : closed_) ::close(socket);
+    for (const Closed& closed : closed_) ::close(closed.socket);
 }
 
 void UnixSockets::note_close(int socket) {
     --open_count_;
-    const int copy = has_unread_output(socket) ? ::fcntl(socket, F_DUPFD_CLOEXEC, 0) : -1;
+    sweep(2);  // after QUIT, most clients read their reply a moment later
+    const std::size_t bytes = unread_output_bytes(socket);
+    const int copy = bytes != 0 ? ::fcntl(socket, F_DUPFD_CLOEXEC, 0) : -1;
     if (copy < 0) return;
     ::shutdown(copy, SHUT_RDWR);
-    closed_.push_back(copy);
+    const bool is_large = bytes > 2 * unix_buffers::kSizes.back();
+    large_count_ += is_large ? 1 : 0;
+    small_bytes_ += closed_.emplace_back(copy, is_large ? 0 : bytes).small_bytes;
 }
 
-void UnixSockets::sweep() {
-    constexpr std::size_t kMaxChecks = 256;
-    for (std::size_t left = std::min(closed_.size(), kMaxChecks); left > 0; --left) {
+void UnixSockets::sweep(std::size_t checks) {
+    for (checks = std::min(closed_.size(), checks); checks > 0; --checks) {
         if (next_ >= closed_.size()) next_ = 0;
-        if (has_unread_output(closed_[next_])) {
+        Closed& closed = closed_[next_];
+        if (unread_output_bytes(closed.socket) != 0) {
             ++next_;
             continue;
         }
-        ::close(closed_[next_]);
-        closed_[next_] = closed_.back();
+        ::close(closed.socket);
+        large_count_ -= closed.small_bytes == 0 ? 1 : 0;
+        small_bytes_ -= closed.small_bytes;
+        closed = closed_.back();
         closed_.pop_back();
     }
 }

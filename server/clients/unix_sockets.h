@@ -19,15 +19,26 @@ class UnixSockets {
     void note_open() { ++open_count_; }
     // Before the caller closes the descriptor.
     void note_close(int socket);
-    // Forgets some closed connections whose buffers are free.
-    void sweep();
+    // Checks that many closed connections, and forgets those whose buffers are free.
+    void sweep(std::size_t checks);
 
-    [[nodiscard]] std::size_t count() const { return open_count_ + closed_.size(); }
+    // The open connections, and the closed ones that hold more than the smallest buffer can.
+    [[nodiscard]] std::size_t buffer_count() const { return open_count_ + large_count_; }
+    [[nodiscard]] std::size_t open_count() const { return open_count_; }
     [[nodiscard]] std::size_t closed_count() const { return closed_.size(); }
+    // Of the other closed ones.
+    [[nodiscard]] std::size_t small_bytes() const { return small_bytes_; }
 
   private:
+    struct Closed {
+        int socket;
+        std::size_t small_bytes;  // 0 if it is large
+    };
+
     std::size_t open_count_ = 0;
-    std::vector<int> closed_;
+    std::size_t large_count_ = 0;
+    std::size_t small_bytes_ = 0;
+    std::vector<Closed> closed_;
     std::size_t next_ = 0;  // in `closed_`
 };
 

@@ -201,6 +201,23 @@ def test_closed_clients_of_the_unix_socket_count_until_they_release_their_replie
     assert not cgroup.killed()
 
 
+def test_leaked_connections_of_the_unix_socket_are_limited_and_spare_other_listeners(start, tmp_path_factory):
+    path = tmp_path_factory.mktemp("u") / "s"
+    server = start({"unixsocket": path, "maxclients": 100})
+    with connect(server) as c, contextlib.ExitStack() as stack:
+        for closed in range(1, 27):
+            stack.enter_context(Client(path=str(path))).send("QUIT")
+            wait_for(lambda: info_of(c, "commandstats").get("cmdstat_quit", "").startswith(f"calls={closed},"))
+        wait_for(lambda: number(c, "clients", "connected_clients") == 1)
+        assert "max number of clients" in stack.enter_context(Client(path=str(path))).read()
+        assert server.info("clients")["connected_clients"] == "2" and "26 closed connections" in server.log()
+
+    def is_accepted():
+        with contextlib.suppress(Closed, OSError), Client(path=str(path)) as client:
+            return client("PING") == "PONG"
+    wait_for(is_accepted)
+
+
 def test_the_threads_of_a_tier_get_no_page_twice(start):
     """They fill their large buffers only after the server has measured its resident memory."""
     cgroup = MemoryLimit(256)

@@ -195,7 +195,8 @@ def remove_and_rejoin(step: Step, is_reported: Callable[[str], bool]) -> None:
         step.note(f"SITE FORGET {group.name_of(site)} at {member.primary}")
         member.primary.call("SITE", "FORGET", group.name_of(site))
     _await_service(site, "must_rejoin")
-    listed, cursor = set(), None
+    listed: set[str] = set()
+    cursor = None
     while cursor != "0":
         cursor, keys = site.primary.call("SITE", "UNSENT", cursor or 0)
         listed.update(filter(is_reported, keys))
