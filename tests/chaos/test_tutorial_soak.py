@@ -20,9 +20,7 @@ import pytest
 import redis
 
 import keel
-from chaos_harness.soak.monitor import ALLOWANCES
-from chaos_harness.soak.run import LATENCY_ALLOWANCES, MIN_JUDGED_PERIODS
-from chaos_harness.soak.trend import MEDIAN, growth, quantile
+from chaos_harness.soak.trend import ALLOWANCES, LATENCY_ALLOWANCES, MEDIAN, MIN_JUDGED_PERIODS, growth, quantile
 from resp import Closed, encode
 from surroundings import MemoryLimit
 

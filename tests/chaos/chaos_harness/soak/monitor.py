@@ -12,19 +12,10 @@ from ..violation import Check, CommandFailed, Violation
 from .backup import Backup
 from .database import Database
 from .deployment import ShopCluster
-from .trend import MEDIAN, Allowance, growth, quantile
+from .trend import ALLOWANCES, MEDIAN, growth, quantile
 
 SAMPLE_SECONDS = 10
 MB = 1 << 20
-# A replica that has once been primary keeps a connection of each client, and the tier's file grows in segments of 4 MB.
-ALLOWANCES = {
-    "RSS MB": Allowance(2, 0.15),
-    "overhead MB": Allowance(2),
-    "keys": Allowance(0, 0.25),
-    "descriptors": Allowance(3, 0.25),
-    "threads": Allowance(2),
-    "disk MB": Allowance(16, 0.1),
-}
 # Each must rise on some node. The run never requests a rewrite or a snapshot.
 COUNTERS = ("evicted_keys", "expired_keys", "tier_disk_hits", "aof_rewrites", "rdb_saves", "sync_partial_ok",
             "store_users.loads", "store_users.invalidations", "store_users.saved", "store_pages.saved")

@@ -26,12 +26,10 @@ from .database import Database
 from .deployment import FAULTS, OPTIONS, ShopCluster
 from .monitor import Monitor
 from .shop import Shop
-from .trend import MEDIAN, Allowance, growth, quantile
+from .trend import LATENCY_ALLOWANCES, MEDIAN, MIN_JUDGED_PERIODS, growth, quantile
 
 PERIOD_SECONDS = 150
 MIN_CALM_SECONDS = 20
-MIN_JUDGED_PERIODS = 8  # the early and the late part then each span several AOF rewrites and backup snapshots
-LATENCY_ALLOWANCES = {"median": Allowance(1, 0.5), "p99": Allowance(20, 1)}  # in ms
 
 
 def _cpu_seconds() -> float:

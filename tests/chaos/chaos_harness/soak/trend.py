@@ -19,6 +19,19 @@ class Allowance:
     relative: float = 0
 
 
+# A replica that has once been primary keeps a connection of each client, and the tier's file grows in segments of 4 MB.
+ALLOWANCES = {
+    "RSS MB": Allowance(2, 0.15),
+    "overhead MB": Allowance(2),
+    "keys": Allowance(0, 0.25),
+    "descriptors": Allowance(3, 0.25),
+    "threads": Allowance(2),
+    "disk MB": Allowance(16, 0.1),
+}
+MIN_JUDGED_PERIODS = 8  # the early and the late part then each span several AOF rewrites and backup snapshots
+LATENCY_ALLOWANCES = {"median": Allowance(1, 0.5), "p99": Allowance(20, 1)}  # in ms
+
+
 def quantile(values: Sequence[float], share: float) -> float:
     return sorted(values)[int(share * len(values))]
 
