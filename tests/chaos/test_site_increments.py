@@ -30,6 +30,6 @@ def test_lost_repeated_refused_and_unknown_increments_are_found(increments, coun
 
 
 def test_the_long_run_has_every_action_and_default_settings_with_every_topology():
-    plans = [make_site_plan(seed, {}, [], 8) for seed in range(1, 13)]
+    plans = [make_site_plan(seed, {}, [], 10, upgrade=False) for seed in range(1, 13)]
     assert {name for plan in plans for name in plan.step_names} == {"spill_journals"}.union(*SITE_FAULTS)
     assert {plan.options.sites.third for plan in plans if not plan.options.timing.changed} == {"voters", "single", "plain"}
