@@ -6,9 +6,26 @@
 #include <cstring>
 
 #include "datatypes/vector_set/json_fields.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/number.h"
 
 namespace keel::vector_set {
+
+namespace {
+
+// Returns nothing if an item is invalid.
+std::optional<bool> json_list_contains(Bytes json, const FilterValue& needle) {
+    ValueStore store;
+    bool is_found = false;
+    for (JsonItems items = JsonItems::of_array(json); const auto item = items.next(); store.clear()) {
+        const std::optional<FilterValue> value = store.item_from_json(item->value);
+        if (!value) return std::nullopt;
+        is_found = is_found || value->equals(needle);
+    }
+    return is_found;
+}
+
+}  // namespace
 
 double FilterValue::to_number() const {
     return kind == Kind::string ? parse_double(without_leading_space(text)).value_or(0) : number;
@@ -22,7 +39,7 @@ bool FilterValue::equals(const FilterValue& other) const {
 }
 
 bool FilterValue::contains(const FilterValue& needle) const {
-    if (kind == Kind::list) return list->contains(needle);
+    if (kind == Kind::list) return list != nullptr ? list->contains(needle) : json_list_contains(text, needle) == true;
     if (kind != Kind::string || needle.kind != Kind::string) return false;
     return memmem(text.data(), text.size(), needle.text.data(), needle.text.size()) != nullptr;  // in linear time
 }
@@ -79,6 +96,13 @@ std::optional<FilterValue> ValueStore::item_from_json(Bytes json) {
 
 std::optional<FilterValue> ValueStore::from_json(Bytes json) {
     if (json.front() != '[') return item_from_json(json);
+    // An item of two bytes can take 24, in vectors that grow by doubling. A long list is searched in its text instead.
+    constexpr std::size_t kAlwaysSortedBytes = std::size_t{64} << 10;
+    constexpr std::size_t kExpansion = 32;
+    if (json.size() > kAlwaysSortedBytes && kExpansion * json.size() > allocatable_bytes()) {
+        if (!json_list_contains(json, {}).has_value()) return std::nullopt;
+        return FilterValue{.kind = FilterValue::Kind::list, .text = json};
+    }
     ValueList list;
     for (JsonItems items = JsonItems::of_array(json); const auto item = items.next();) {
         const std::optional<FilterValue> value = item_from_json(item->value);

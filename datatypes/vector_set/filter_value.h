@@ -23,7 +23,7 @@ struct FilterValue {
     Kind kind = Kind::number;
     double number = 0;
     Bytes text{};
-    const ValueList* list = nullptr;
+    const ValueList* list = nullptr;  // null for a list that is only the JSON in `text`
 
     [[nodiscard]] double to_number() const;
     [[nodiscard]] bool is_true() const;
@@ -53,11 +53,11 @@ class ValueStore {
     [[nodiscard]] FilterValue keep_list(ValueList list);
     // None for an object, a list of objects, and a malformed number. `json` must outlive the result.
     [[nodiscard]] std::optional<FilterValue> from_json(Bytes json);
+    // The same for an item of a list.
+    [[nodiscard]] std::optional<FilterValue> item_from_json(Bytes json);
     void clear();
 
   private:
-    [[nodiscard]] std::optional<FilterValue> item_from_json(Bytes json);
-
     std::deque<std::string> strings_;
     std::deque<ValueList> lists_;
 };

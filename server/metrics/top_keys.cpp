@@ -1,11 +1,22 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/metrics/top_keys.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 
 namespace keel {
 
 void TopKeys::add(Bytes key, std::uint64_t weight) {
+    // The hash keeps long names with the same beginning apart.
+    constexpr std::size_t kMaxNameBytes = 1024;
+    constexpr std::size_t kKeptBytes = 960;
+    std::string shortened;
+    if (key.size() > kMaxNameBytes) {
+        shortened = fmt::format("{}... ({} more bytes, {:016x})", key.substr(0, kKeptBytes), key.size() - kKeptBytes,
+                                hash_bytes(key));
+        key = shortened;
+    }
     total_ += weight;
     const auto found = keys_.find(key);
     if (found != keys_.end()) {

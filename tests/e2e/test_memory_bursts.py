@@ -274,3 +274,24 @@ def test_a_script_that_reads_many_expired_keys(start):
             assert c("EVAL", script, 0, prefix, count) == 0
         c("DEBUG", "SET-ACTIVE-EXPIRE", 1)
         wait_for(lambda: c("DBSIZE") == 0, 60)
+
+
+def test_hotkeys_keeps_no_long_names(start):
+    server = start(NO_LAST_RESORT)
+    with connect(server) as c:
+        fill_cache(c)
+        evicted = number(c, "stats", "evicted_keys")
+        assert c("HOTKEYS", "START", "METRICS", 2, "CPU", "NET") == "OK"
+        with within_the_limit(server):
+            assert all(c("GET", "k" * 65_536 + str(i)) is None for i in range(1000))
+        assert "more bytes" in str(c("HOTKEYS", "GET")) and number(c, "stats", "evicted_keys") == evicted
+
+
+def test_a_filter_searches_a_long_list_in_its_text(start):
+    server = start(NO_LAST_RESORT)
+    with connect(server) as c:
+        assert c("VADD", "v", "VALUES", 2, 1, 0, "e", "SETATTR", '{"a":[%s"7",null,"x\\n"]}' % ("0," * 2_000_000)) == 1
+        fill_cache(c)
+        with within_the_limit(server):
+            for needle, is_found in ("7", True), ("0", True), ('"7"', True), ("null", True), ("1", False):
+                assert c("VSIM", "v", "ELE", "e", "FILTER", needle + " in .a") == [b"e"] * is_found
