@@ -173,7 +173,7 @@ namespace {
 
 void note(const Access& access, const Session& session, AccessLog::Entry entry) {
     const std::int64_t now_ms = access.clock.wall_ms();
-    entry.client = client_line(session, now_ms);
+    entry.client = client_line(session, now_ms, false, 0, AccessLog::kMaxText);
     access.access_log.add(std::move(entry), now_ms, access.settings.acl.log_max_entries);
 }
 

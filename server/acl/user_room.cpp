@@ -36,7 +36,11 @@ Status require_room_for_rules(const Users& users, Bytes name, std::span<const By
     const bool is_pool_short = allocatable_bytes() < pool.size_bytes / 8;
     if (user == nullptr && users.count() * kBytesPerUser > pool.size_bytes / 4 && is_pool_short)
         return Error{"OOM Another user does not fit in 'memory-limit'"};
-    if (name.size() < kBytesPerUser && std::ranges::none_of(rules, has_free_text)) return {};
+    constexpr std::ptrdiff_t kFewPasswords = 16;  // a rotation must work while memory is short
+    const auto is_password = [](Bytes rule) { return rule.starts_with('>') || rule.starts_with('#'); };
+    if (name.size() < kBytesPerUser && std::ranges::none_of(rules, has_free_text) &&
+        std::ranges::count_if(rules, is_password) <= kFewPasswords)
+        return {};
 
     std::uint64_t added = user == nullptr ? 2 * name.size() : 0;
     for (const Bytes rule : rules) added += memory_of_rules(rule);

@@ -63,8 +63,12 @@ OutputFigures output_figures(const OutputBuffer& output) {
 
 }  // namespace
 
-std::string client_line(const Session& session, std::int64_t now_ms, bool for_log, std::uint64_t stream_bytes) {
-    const auto shown = [for_log](Bytes name) { return for_log ? user_data(name) : std::string{name}; };
+std::string client_line(const Session& session, std::int64_t now_ms, bool for_log, std::uint64_t stream_bytes,
+                        std::size_t max_name_bytes) {
+    const auto shown = [for_log, max_name_bytes](Bytes name) {
+        name = name.substr(0, max_name_bytes);
+        return for_log ? user_data(name) : std::string{name};
+    };
     const auto seconds_since = [now_ms](std::int64_t then_ms) {
         return std::max<std::int64_t>(now_ms - then_ms, 0) / 1000;
     };

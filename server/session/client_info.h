@@ -24,7 +24,7 @@ enum class ClientClass : std::uint8_t;
 
 // `stream_bytes` is the output of a replica that waits in the backlog.
 [[nodiscard]] std::string client_line(const Session& session, std::int64_t now_ms, bool for_log = false,
-                                      std::uint64_t stream_bytes = 0);
+                                      std::uint64_t stream_bytes = 0, std::size_t max_name_bytes = Bytes::npos);
 // The same under `hide-user-data-from-log`.
 [[nodiscard]] inline std::string client_log_line(const Session& session, std::int64_t now_ms) {
     return client_line(session, now_ms, true);

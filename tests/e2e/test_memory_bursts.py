@@ -295,3 +295,24 @@ def test_a_filter_searches_a_long_list_in_its_text(start):
         with within_the_limit(server):
             for needle, is_found in ("7", True), ("0", True), ('"7"', True), ("null", True), ("1", False):
                 assert c("VSIM", "v", "ELE", "e", "FILTER", needle + " in .a") == [b"e"] * is_found
+
+
+def test_the_acl_log_keeps_no_long_client_names(start):
+    with connect(start(NO_LAST_RESORT)) as c:
+        assert c("CLIENT", "SETNAME", "n" * 600_000) == "OK" and c("AUTH", "stranger", "secret").code == "WRONGPASS"
+        assert len(str(c("ACL", "LOG"))) < 3000
+
+
+def test_a_long_key_name_under_many_indexes(start):
+    server = start({**NO_LAST_RESORT, "maxmemory-policy": "noeviction"})
+    with connect(server) as c:
+        assert all(c("FT.CREATE", i, "PREFIX", 1, "d:", "SCHEMA", "n", "NUMERIC") == "OK" for i in range(200))
+        with within_the_limit(server):
+            assert c("HSET", "d:" + "k" * MB, "n", 1) == 1
+            assert any("does not fit" in str(c("FT.INFO", i)) for i in range(200))
+
+
+def test_users_with_thousands_of_passwords_are_refused_when_memory_is_short(start):
+    server = start({**NO_LAST_RESORT, "maxmemory-policy": "noeviction"})
+    with connect(server) as c, within_the_limit(server):
+        assert any(is_oom(c("ACL", "SETUSER", user, *(">%d" % i for i in range(3000)))) for user in range(1500))

@@ -9,6 +9,7 @@
 #include "datatypes/search/index/reader.h"
 #include "datatypes/search/text/word_form.h"
 #include "protocol/base/check.h"
+#include "protocol/base/memory_use.h"
 #include "protocol/base/words.h"
 
 namespace keel::search {
@@ -44,6 +45,14 @@ std::size_t definition_bytes_of(const Definition& definition) {
 }
 
 std::size_t value_bytes_of(const Entry* entry) { return entry == nullptr ? 0 : estimated_bytes(entry->value()); }
+
+constexpr std::size_t kMaxFailedKeyBytes = 1024;  // as FT.INFO shows it
+
+// Each index copies the name, and one write can reach hundreds of them.
+bool has_room_for_name(Bytes key) {
+    constexpr std::size_t kMaxUncheckedBytes = std::size_t{64} << 10;
+    return key.size() <= kMaxUncheckedBytes || 4 * key.size() <= allocatable_bytes();
+}
 
 Error too_large_to_index(Bytes key) {
     return Error{fmt::format("OOM The document {} has too many values to be indexed within 'memory-limit'",
@@ -302,6 +311,11 @@ void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
         if (entry != nullptr) postponed_documents_ = std::min(postponed_documents_ + 1, db_.size());
         return;
     }
+    if (entry != nullptr && !has_room_for_name(key) && !contents_->keys().find(key)) {
+        failures_ = {failures_.count + 1, std::string{key.substr(0, kMaxFailedKeyBytes)},
+                     "The name of the key does not fit in 'memory-limit'"};
+        return;
+    }
     if (overlay_ != nullptr && is_frozen()) overlay_->note_change(key);
     if (rebuilt_ != nullptr) notify_rebuild(key, entry, urgency);
     // A reported key may be unchanged, so it does not count as new.
@@ -363,7 +377,8 @@ Status Index::extract(const Entry& entry, const ValueRef& value) {
     }
     if (valid) valid = contents_->parse_shapes(entry.key(), record_);
     if (!valid) {
-        failures_ = {failures_.count + 1, std::string{entry.key()}, std::string{valid.error().text()}};
+        failures_ = {failures_.count + 1, std::string{entry.key().substr(0, kMaxFailedKeyBytes)},
+                     std::string{valid.error().text()}};
         record_.clear(definition().fields.size());
     }
     refresh_.remove_abandoned_values(record_);
