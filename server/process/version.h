@@ -7,7 +7,7 @@
 
 namespace keel {
 
-inline constexpr Bytes kKeelVersion = "0.2.0";
+inline constexpr Bytes kKeelVersion = "0.3.0";
 // The newest Redis whose core commands keel means to have in full: what clients decide by.
 inline constexpr Bytes kRedisVersion = "8.8.0";
 
