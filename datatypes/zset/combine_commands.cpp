@@ -22,6 +22,7 @@
 #include "datatypes/command/precomputed_commands.h"
 #include "datatypes/core/lookups_in_steps.h"
 #include "datatypes/encodings/listpack_index.h"
+#include "datatypes/keyspace/pool_room.h"
 #include "datatypes/zset/collector.h"
 #include "datatypes/zset/families.h"
 #include "datatypes/zset/store.h"
@@ -106,6 +107,9 @@ Status read_inputs(Context& cx, KeyReader read, Request& out) {
     KEEL_TRY(cx.args.checked());
     if (count < 1) return errors::needs_input_key(cx.command->name());
     if (static_cast<std::uint64_t>(count) > cx.args.left()) return errors::kSyntax;
+    constexpr std::uint64_t kBytesPerInput = 512;  // with the index of a small set
+    if (static_cast<std::uint64_t>(count) * kBytesPerInput > PoolRoom::free_bytes_for_write() && !cx.caller->is_obeyed)
+        return Error{"OOM So many input keys do not fit in 'memory-limit'"};
     for (std::int64_t i = 0; i < count; ++i) {
         const Entry* entry = read(cx.next_key());
         Input& input = out.inputs.emplace_back();

@@ -350,23 +350,34 @@ inline std::uint64_t bytes_for_many_arguments(const auto& server, const Call& ca
 // reserve of `memory-limit`, the alternative to refusing the rest is that the kernel kills the server.
 struct ProcessMemory {
     static constexpr Origin kOrigins = Origin::exec | Origin::script;
-    static bool applies_to(const Call& call) {
+    static bool is_propagated(const Call& call) {
         return call.command->is(Flag::write) ||
                (call.command->is(Flag::may_replicate) && call.command->is(Flag::pubsub));
+    }
+    // A few arguments are not much larger than the memory of the script that passes them.
+    static bool applies_to(const Call& call) { return is_propagated(call) || call.words.size() > 8; }
+    // The arguments of a script can name one long string many times. Those of a transaction are in memory already.
+    static std::uint64_t script_argument_bytes(const Call& call) {
+        std::uint64_t bytes = 0;
+        for (const Bytes word : call.words) bytes += word.size();
+        return bytes;
     }
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
         static constexpr ErrorText kNoReserve{
             "OOM the writes of this transaction or script do not fit in 'memory-limit'."};
-        server.dispatcher.close_holes();
+        static constexpr ErrorText kNoMemoryForArguments{
+            "OOM the arguments of this call do not fit in 'memory-limit'."};
+        if (is_propagated(request.call())) server.dispatcher.close_holes();
         if (session.is_obeyed || (kOrigin == Origin::script && request.script->is_replayed)) return Verdict::pass;
+        std::uint64_t bytes = kOrigin == Origin::script ? script_argument_bytes(request.call()) : 0;
+        // A read may copy its arguments.
+        if (!is_propagated(request.call())) {
+            const bool fits = bytes <= PoolRoom::kMinRequestBytes || bytes <= allocatable_with_reserve();
+            return fits ? Verdict::pass : request.refuse(kNoMemoryForArguments);
+        }
         // Subscribers are closed when a message does not fit, but the replication stream must take it.
         if (!request.command().is(Flag::write) && !server.replicator.active()) return Verdict::pass;
-        // The arguments of a script can name one long string many times. Those of a transaction are in memory already.
-        std::uint64_t bytes = 0;
-        if (kOrigin == Origin::script) {
-            for (const Bytes word : request.call().words) bytes += word.size();
-        }
         // The last of the reserve is for the reply.
         bytes = std::max(2 * bytes, bytes_for_many_arguments(server, request.call()));
         bytes += server.stream.bytes_to_finish_unit(0, 0);

@@ -316,3 +316,15 @@ def test_users_with_thousands_of_passwords_are_refused_when_memory_is_short(star
     server = start({**NO_LAST_RESORT, "maxmemory-policy": "noeviction"})
     with connect(server) as c, within_the_limit(server):
         assert any(is_oom(c("ACL", "SETUSER", user, *(">%d" % i for i in range(3000)))) for user in range(1500))
+
+
+def test_reads_whose_arguments_would_not_fit_are_refused(start):
+    server = start(NO_LAST_RESORT)
+    script = ("local s, t = string.rep('x', 2^20), {} for i = 1, 300 do t[i] = s end "
+              "return redis.pcall('FT.SEARCH', 'i', '*', 'INKEYS', #t, unpack(t))")
+    with connect(server) as c:
+        assert c("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "t", "TEXT") == "OK"
+        assert c("ZADD", "z", *(i // 2 for i in range(240))) == 120
+        with within_the_limit(server):
+            assert is_oom(c("EVAL_RO", script, 0)) and is_oom(c("ZDIFF", 300_000, *["z"] * 300_000))
+        assert c("ZDIFF", 2000, *["z"] * 2000) == []
