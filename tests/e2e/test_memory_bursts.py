@@ -328,3 +328,13 @@ def test_reads_whose_arguments_would_not_fit_are_refused(start):
         with within_the_limit(server):
             assert is_oom(c("EVAL_RO", script, 0)) and is_oom(c("ZDIFF", 300_000, *["z"] * 300_000))
         assert c("ZDIFF", 2000, *["z"] * 2000) == []
+
+
+def test_one_vector_under_many_fields(start):
+    server = start({**NO_LAST_RESORT, "maxmemory-policy": "noeviction"})
+    options = ["VECTOR", "FLAT", 6, "TYPE", "FLOAT64", "DIM", 32_768, "DISTANCE_METRIC", "L2"]
+    schema = [word for i in range(1000) for word in ("v", "AS", "v%d" % i, *options)]
+    with connect(server) as c:
+        assert c("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", *schema) == "OK"
+        with within_the_limit(server):
+            assert c("HSET", "d:1", "v", b"\x3f" * 8 * 32_768) == 1 and is_oom(c("FT.SEARCH", "i", "*"))

@@ -59,7 +59,8 @@ Error too_large_to_index(Bytes key) {
                              keel::quoted(key.substr(0, 128)))};
 }
 
-// Whether the changed words and tags of a record fit even if all are new, like the ids in a log. Nothing stops a job.
+// Whether the changed words, tags and vectors of a record fit even if all are new, like the ids in a log. Nothing stops
+// a job.
 bool has_room_for_terms(const Definition& definition, const Record& record, std::size_t max_synonym_groups) {
     // Each occurrence of a word is also posted for each of its synonym groups.
     const std::size_t bytes_per_text_byte = std::max<std::size_t>(8, max_synonym_groups);
@@ -68,8 +69,11 @@ bool has_room_for_terms(const Definition& definition, const Record& record, std:
         const FieldType type = definition.fields[id].type;
         if (type == FieldType::text ? record.has_text_changed : type == FieldType::tag && record.fields[id].has_changed)
             bytes += bytes_per_text_byte * record.fields[id].bytes();
+        if (type == FieldType::vector) bytes += 2 * record.fields[id].bytes();  // a job copies even an unchanged one
     }
-    return bytes <= 2 * PoolRoom::kMinRequestBytes || bytes <= allocatable_with_reserve();
+    // The same write can reach hundreds of indexes, so most of the allowance ends with the reserve.
+    const std::uint64_t free = allocatable_with_reserve();
+    return bytes <= std::max(free, free != 0 ? 2 * PoolRoom::kMinRequestBytes : PoolRoom::kMinRequestBytes / 16);
 }
 
 void recall_all(const std::vector<Reader*>& readers) {
