@@ -36,6 +36,11 @@ Steps find_filtered(const Graph& graph, const Query& query, std::size_t count, s
     constexpr std::size_t kWidening = 4;
     const char* const point = query.point.data();
     NodeFilter& filter = *query.filter;
+    // The samples would test each node several times.
+    if (graph.size() <= std::min<std::size_t>(kSamples, query.max_tested)) {
+        KEEL_AWAIT(scan(graph, point, &filter, count, out));
+        co_return;
+    }
 
     Random random{graph.size()};
     std::size_t matches = 0;
