@@ -421,6 +421,7 @@ def test_what_was_sent_behind_the_script_waits(impatient):
 def test_clients_come_and_go_meanwhile(impatient):
     waiting = impatient.client()
     waiting.send("BLPOP", "list", "0")
+    wait_for(lambda: impatient.info("clients")["blocked_clients"] == "1")
     runner = run_in_background(impatient, "EVAL", FOREVER, "0")
     clients = [impatient.client() for _ in range(20)]
     for client in clients:
