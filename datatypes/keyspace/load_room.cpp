@@ -4,6 +4,8 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <chrono>
+#include <thread>
 
 #include "datatypes/encodings/used_memory.h"
 #include "protocol/base/footprint.h"
@@ -22,6 +24,16 @@ std::uint64_t measure_load_footprint() {
     const std::uint64_t resident = FootprintSampler{}.sample().anonymous_bytes;
     const std::uint64_t own = resident != 0 ? resident + overflow::figures().bytes : used_memory();
     return own + own / kBytesPerTableByte;
+}
+
+// jemalloc skips an arena that its background thread is purging, and a large free wakes that thread.
+void purge_all_arenas() {
+    constexpr std::uint64_t kNegligibleBytes = std::uint64_t{1} << 20;
+    constexpr int kMaxAttempts = 100;
+    for (int attempt = 1; purge_allocator() && attempt < kMaxAttempts; ++attempt) {
+        if (allocator_figures().dirty < kNegligibleBytes) return;
+        std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    }
 }
 
 }  // namespace
@@ -55,7 +67,7 @@ bool LoadRoom::fits(std::uint64_t bytes) {
     }
     if (measure(bytes)) return true;
     if (finish_freeing_) finish_freeing_(bytes);
-    static_cast<void>(purge_allocator());
+    purge_all_arenas();
     wanted_bytes_ = bytes;
     has_refused_ = !measure(bytes);
     return !has_refused_;
