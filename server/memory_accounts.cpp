@@ -214,12 +214,12 @@ std::uint64_t MemoryAccounts::measure_footprint() {
     const std::uint64_t resident = sample_.anonymous_bytes + file.bytes;
     const std::uint64_t zeroed = std::min(untouched, ZeroedBuffer::total_bytes());
     const std::uint64_t own = std::max(resident + zeroed, used_memory());
-    // The tier's threads may be about to fill their buffers. Without a tier, such pages are mostly the padding of new
-    // values, and counting them would send a replica's stream to the overflow file while it still fits.
+    // The tier's threads may be about to fill their buffers. Other untouched pages are mostly the padding of values, and
+    // counting them would send a replica's stream to the overflow file while it still fits.
     const std::uint64_t recent =
         overflow_.recently_untouched(std::max(taken_before, file.taken_bytes), resident - file.shared_bytes);
-    const std::uint64_t pending = std::max(zeroed + recent, std::min(untouched, zeroed + cold::usage.buffer_bytes));
-    const std::uint64_t granted = server_.tier ? excess_over(resident + pending, own) : 0;
+    const std::uint64_t unfilled = std::min<std::uint64_t>(std::max(recent, untouched), cold::usage.buffer_bytes);
+    const std::uint64_t granted = excess_over(resident + zeroed + unfilled, own);
     const std::uint64_t page_tables = own / kBytesPerPageTableByte * (child_.own_bytes == 0 ? 1 : 2);
     const std::uint64_t sockets = count_sockets(server_) * kKernelBytesPerSocket + socket_bytes_ + unix_buffer_bytes();
     const std::uint64_t footprint = own + child_.own_bytes + page_tables + sockets;

@@ -224,18 +224,21 @@ def test_the_threads_of_a_tier_get_no_page_twice(start):
     server = started(start, {"maxmemory": "auto", "tier-mode": "disk", "tier-max-size": "1gb"}, surroundings=[cgroup])
     value = secrets.token_bytes(28 * MB)
     with connect(server) as c:
-        for key in range(8):
+        for key in range(10):
             for first in range(0, 28_000, 500):
                 fields = [word for i in range(first, first + 500) for word in (i, value[1000 * i:1000 * i + 1000])]
                 wait_for(lambda: not is_oom(c("HSET", key, *fields)), 60)
 
     def read(first):
         with connect(server) as reader:
-            replies = [reader("HGET", key % 8, 1) for key in range(first, first + 6)]
+            replies = [reader("HGET", key % 10, 1) for key in range(first, first + 18)]
         return all(is_oom(reply) or reply == value[1000:2000] for reply in replies)
     with concurrent.futures.ThreadPoolExecutor(3) as readers:
-        assert all(readers.map(read, [0, 3, 6]))
-    assert not cgroup.killed()
+        reads, peak = [readers.submit(read, first) for first in (0, 3, 6)], 0
+        while concurrent.futures.wait(reads, timeout=0.01).not_done:
+            peak = max(peak, anonymous_bytes(server))
+    assert all(one.result() for one in reads) and not cgroup.killed()
+    assert peak < 250 * MB  # the overflow file begins at 248 MB
 
 
 def test_a_tier_recovers_from_data_that_leaves_no_room_to_cool_it(start, tmp_path):
