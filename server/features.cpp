@@ -156,7 +156,7 @@ void apply_namespace_settings(Server& server) {
 std::unique_ptr<SearchService> make_search(Server& server) {
     return std::make_unique<SearchService>(
         SearchService::Dependencies{server.core, server.replicator, server.snapshots, server.memory_limit,
-                                    [&server] { server.sliced_replies.wake_waiting(); }});
+                                    server.memory.guard, [&server] { server.sliced_replies.wake_waiting(); }});
 }
 
 std::unique_ptr<SiteService> make_sites(Server& server) {

@@ -101,6 +101,11 @@ class MemoryGuard {
     [[nodiscard]] std::uint64_t line_bytes() const;
     // The data alone has filled the limit, and has not shrunk since.
     [[nodiscard]] bool is_full() const { return ceiling_bytes_.has_value(); }
+    // Whether the reserve is gone too. Each measurement grants a little more, so work in the background asks this.
+    [[nodiscard]] bool is_overdrawn() const {
+        return settings_.limit_bytes != 0 &&
+               (footprint_bytes_ > settings_.limit_bytes || allocatable_with_reserve() == 0);
+    }
     // Within the last minute, it has done more than giving back.
     [[nodiscard]] bool was_short() const;
 

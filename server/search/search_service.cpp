@@ -23,6 +23,7 @@
 #include "server/core/role.h"
 #include "server/core/scheduler.h"
 #include "server/memory/limit.h"
+#include "server/memory/memory_guard.h"
 #include "server/metrics/metric_sink.h"
 #include "server/replication/replicator.h"
 #include "server/search/definition_sync.h"
@@ -45,6 +46,11 @@ SearchService::SearchService(Dependencies deps)
     catalog_->memory_state = [this] { return memory_state(); };
     catalog_->margin_state = [this] { return margin_state(); };
     catalog_->free_bytes = [this] { return free_bytes(); };
+    catalog_->is_out_of_memory = [this] { return deps_.guard.is_overdrawn(); };
+    catalog_->on_suspend = [](const search::Index& index) {
+        log_warning("The search index {} does not fit in memory-limit. It will scan its keys again when there is room",
+                    user_data(keel::quoted(index.definition().name)));
+    };
     catalog_->is_starting = [this] { return deps_.loading.is_startup(); };
     catalog_->cursors.user_of = [](const Context& cx) { return session_of(cx).user_name(); };
     catalog_->cursors.watch_reply = [](const Context& cx) {

@@ -24,6 +24,7 @@ namespace keel {
 
 class DefinitionSync;
 class FanoutService;
+class MemoryGuard;
 class MemoryLimit;
 class MetricSink;
 class Replicator;
@@ -45,6 +46,7 @@ class SearchService final : public Service {
         const Replicator& replicator;
         const Snapshots& snapshots;
         MemoryLimit& memory_limit;
+        const MemoryGuard& guard;
         std::function<void()> wake_queries;  // those that wait for an index
     };
 

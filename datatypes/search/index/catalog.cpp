@@ -185,6 +185,14 @@ void Catalog::before_change(const Database& db, const Entry& entry) {
     each_index_of(db, entry.key(), [&entry](Index& index) { index.before_change(entry); });
 }
 
+// The estimates concern one document in one index, but a command can change thousands of keys in thousands of indexes.
+// This is the bound for all of them.
+void Catalog::suspend(Index& index) {
+    if (index.is_build_postponed_) return;
+    index.postpone_build(/*frees_contents=*/false);
+    if (index.is_build_postponed_) on_suspend(index);
+}
+
 // A command or a slice of expiry can change thousands of keys. Only the last few are applied at once.
 void Catalog::after_change(const Database& db, const Key& key, const Entry* now, ChangeCause cause) {
     constexpr std::size_t kMaxInlineKeys = 16;
@@ -192,8 +200,11 @@ void Catalog::after_change(const Database& db, const Key& key, const Entry* now,
     constexpr std::size_t kMaxLoadedRecords = 100'000;
     if (unreported_keys_ > 0) --unreported_keys_;
     Urgency urgency = unreported_keys_ < kMaxInlineKeys ? Urgency::now_if_small : Urgency::later;
+    // A removal frees memory, but its place in the backlog of each index would take some first.
+    if (urgency == Urgency::later && now == nullptr && allocatable_bytes() == 0) urgency = Urgency::now_if_small;
     if (cause == ChangeCause::load) urgency = Urgency::now;
     each_index_of(db, key.text, [&](Index& index) {
+        if (now != nullptr && cause != ChangeCause::load && is_out_of_memory() && index.covers(*now)) suspend(index);
         if (now != nullptr && index.has_only_new_keys_ && is_importing(key.text)) index.note_imported(*now);
         index.after_change(key.text, now, urgency);
         if (index.contents().text().words().records() > kMaxLoadedRecords && !index.is_build_postponed_ &&
@@ -221,6 +232,7 @@ void Catalog::count_bytes(Index& index) {
     update(data_bytes_, index.reported_data_bytes_, std::max(index.memory(), garbage) - garbage);
     update(defined_bytes_, index.reported_defined_bytes_, index.definition_bytes_ + index.synonym_bytes_);
     update(keyspace_.removing_indexes, index.reported_removing_, index.is_removing() ? 1 : 0);
+    update(promised_bytes_, index.reported_promise_, index.job_ != nullptr ? index.job_->max_growth : 0);
     const bool had_backlog = max_backlog_growth_ != 0;
     update(max_backlog_growth_, index.reported_growth_, index.max_backlog_growth());
     if (had_backlog || max_backlog_growth_ != 0) on_backlog();
@@ -267,6 +279,7 @@ Progress Catalog::step() {
     for (std::size_t left = busy_.size(); left > 0; --left) {
         const auto next = busy_.upper_bound(last_stepped_);
         last_stepped_ = next == busy_.end() ? *busy_.begin() : *next;
+        if (!last_stepped_->backlog_.empty() && is_out_of_memory()) suspend(*last_stepped_);
         const Progress progress = last_stepped_->step(check_memory(*last_stepped_) == MemoryState::available);
         count_bytes(*last_stepped_);
         check_announced(*last_stepped_);

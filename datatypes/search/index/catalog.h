@@ -66,6 +66,8 @@ class Catalog final : private KeyObserver {
     [[nodiscard]] LazyFree& lazy_free() const { return lazy_free_; }
     // The garbage of all indexes. Like the allocator's free memory, it must not cause evictions.
     [[nodiscard]] std::size_t uncounted_bytes() const { return garbage_bytes_; }
+    // The most that the large documents which are being indexed in steps can add.
+    [[nodiscard]] std::size_t promised_bytes() const { return promised_bytes_; }
     // What counts for maxmemory: the indexes without their garbage, the aliases and the dictionaries. It is cached.
     [[nodiscard]] std::size_t data_bytes() const { return data_bytes_ + dictionaries.memory(); }
     // The part of data_bytes() that is not derived from keys, and that a snapshot therefore holds.
@@ -106,6 +108,10 @@ class Catalog final : private KeyObserver {
     // The same for maxmemory plus margin_bytes().
     std::function<MemoryState()> margin_state = [] { return MemoryState::available; };
     std::function<std::size_t()> free_bytes = [] { return std::size_t{INT64_MAX}; };  // for data
+    // Whether the process has reached `memory-limit`, including the reserve.
+    std::function<bool()> is_out_of_memory = [] { return false; };
+    // The index has therefore stopped following writes, and will scan its keys again when there is room.
+    std::function<void(const Index&)> on_suspend = [](const Index& /*index*/) {};
     // Whether the server is loading its own files, while all clients wait.
     std::function<bool()> is_starting = [] { return false; };
     // Whether an atomic migration is importing the key's slot. Also on a replica, and while the AOF is loaded.
@@ -132,6 +138,7 @@ class Catalog final : private KeyObserver {
     template <typename Visit>
     void each_index_of(const Database& db, Bytes key, Visit visit);
     void update_filters();
+    void suspend(Index& index);
     void count_bytes(Index& index);
     void check_announced(const Index& index);
 
@@ -145,6 +152,7 @@ class Catalog final : private KeyObserver {
     std::size_t data_bytes_ = 0;
     std::size_t defined_bytes_ = 0;
     std::size_t max_backlog_growth_ = 0;
+    std::size_t promised_bytes_ = 0;
     std::size_t unreported_keys_ = 0;
     bool has_stale_filters_ = false;
     bool has_unannounced_ = false;

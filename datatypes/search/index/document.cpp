@@ -33,10 +33,9 @@ Status Document::select(const FieldPath& path, json::Matches& matches) const {
     if (!limits_memory_) return path.json()->select(root, matches);
     json::jsonpath::Budget budget{root, json::Limits::client};
     Status selected = path.json()->select(root, matches, &budget);
-    std::size_t values = 0;
     for (const json::Match& match : matches)
-        values += match.node.is_container() ? json::jsonpath::weight_of(match.node) : 1;
-    if (selected && !budget.allow_memory(values * kIndexBytesPerValue)) selected = budget.status();
+        selected_values_ += match.node.is_container() ? json::jsonpath::weight_of(match.node) : 1;
+    if (selected && !budget.allow_memory(selected_values_ * kIndexBytesPerValue)) selected = budget.status();
     has_lacked_memory_ = has_lacked_memory_ || (!selected && selected.error().is(kNoMemoryForRead));
     return selected;
 }
@@ -45,6 +44,13 @@ bool Document::allows_copy(std::size_t bytes) const {
     constexpr std::size_t kCopies = 2;  // a row or the highlighter's input, and the reply
     if (!limits_text_ || (copied_bytes_ += bytes) <= PoolRoom::kMinRequestBytes) return true;
     has_lacked_memory_ = has_lacked_memory_ || kCopies * bytes > PoolRoom::free_bytes() || exceeds_pool(copied_bytes_);
+    return !has_lacked_memory_;
+}
+
+bool Document::allows_filter_copy(std::size_t total_bytes) const {
+    constexpr std::size_t kCopies = 2;  // the properties, and the values of the expression
+    has_lacked_memory_ = has_lacked_memory_ || (total_bytes > PoolRoom::kMinRequestBytes &&
+                                                kCopies * total_bytes > allocatable_with_reserve());
     return !has_lacked_memory_;
 }
 

@@ -50,13 +50,15 @@ class Document {
     void limit_text() { limits_text_ = true; }
     // Whether the query may copy so many more bytes of the document.
     [[nodiscard]] bool allows_copy(std::size_t bytes) const;
+    // Whether the FILTER of an index may copy so many bytes in all. See has_lacked_memory().
+    [[nodiscard]] bool allows_filter_copy(std::size_t total_bytes) const;
 
     // ---- JSON
 
     // Of one match.
     [[nodiscard]] std::optional<Bytes> text(json::Node node, std::string& scratch) const;
     Status select(const FieldPath& path, json::Matches& matches) const;
-    // From now on, select() fails if the matches could not be indexed in the free memory.
+    // From now on, select() fails if all matches so far could not be indexed in the free memory.
     void limit_memory() { limits_memory_ = true; }
     // Whether it has, also within text(). All results are then void.
     [[nodiscard]] bool has_lacked_memory() const { return has_lacked_memory_; }
@@ -83,6 +85,7 @@ class Document {
     bool limits_memory_ = false;
     bool limits_text_ = false;
     mutable std::size_t copied_bytes_ = 0;
+    mutable std::size_t selected_values_ = 0;
     mutable bool has_lacked_memory_ = false;
     mutable UnixMs valid_from_ = 0;
     mutable UnixMs valid_until_ = kNoDeadline;

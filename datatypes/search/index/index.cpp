@@ -5,6 +5,7 @@
 
 #include "datatypes/cold/store.h"
 #include "datatypes/keyspace/pool_room.h"
+#include "datatypes/search/index/catalog.h"
 #include "datatypes/search/index/overlay.h"
 #include "datatypes/search/index/reader.h"
 #include "datatypes/search/text/word_form.h"
@@ -59,9 +60,9 @@ Error too_large_to_index(Bytes key) {
                              keel::quoted(key.substr(0, 128)))};
 }
 
-// Whether the changed words, tags and vectors of a record fit even if all are new, like the ids in a log. Nothing stops
-// a job.
-bool has_room_for_terms(const Definition& definition, const Record& record, std::size_t max_synonym_groups) {
+// What the changed values of a record add if all are new, like the ids in a log.
+std::size_t max_growth_of(const Definition& definition, const Record& record, std::size_t max_synonym_groups) {
+    constexpr std::size_t kBytesPerNumber = 40;
     // Each occurrence of a word is also posted for each of its synonym groups.
     const std::size_t bytes_per_text_byte = std::max<std::size_t>(8, max_synonym_groups);
     std::size_t bytes = 0;
@@ -70,9 +71,16 @@ bool has_room_for_terms(const Definition& definition, const Record& record, std:
         if (type == FieldType::text ? record.has_text_changed : type == FieldType::tag && record.fields[id].has_changed)
             bytes += bytes_per_text_byte * record.fields[id].bytes();
         if (type == FieldType::vector) bytes += 2 * record.fields[id].bytes();  // a job copies even an unchanged one
+        if (type != FieldType::vector && record.fields[id].has_changed)
+            bytes += kBytesPerNumber * record.fields[id].numbers.size();
     }
+    return bytes;
+}
+
+// Nothing stops a job, so what the running ones may still add is not free.
+bool has_room_to_grow(std::size_t bytes, std::size_t promised_bytes) {
     // The same write can reach hundreds of indexes, so most of the allowance ends with the reserve.
-    const std::uint64_t free = allocatable_with_reserve();
+    const std::uint64_t free = std::max<std::uint64_t>(allocatable_with_reserve(), promised_bytes) - promised_bytes;
     return bytes <= std::max(free, free != 0 ? 2 * PoolRoom::kMinRequestBytes : PoolRoom::kMinRequestBytes / 16);
 }
 
@@ -311,8 +319,10 @@ void Index::before_change(const Entry& entry) {
 
 void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
     if (entry != nullptr && !covers(*entry)) entry = nullptr;
-    if (is_build_postponed_ && !contents_->keys().find(key)) {
-        if (entry != nullptr) postponed_documents_ = std::min(postponed_documents_ + 1, db_.size());
+    if (is_build_postponed_ && (!contents_->keys().find(key) || (entry != nullptr && is_left_to_scan()))) {
+        if (entry == nullptr) return;
+        postponed_documents_ = std::min(postponed_documents_ + 1, db_.size());
+        last_used_ms = keyspace_.now();
         return;
     }
     if (entry != nullptr && !has_room_for_name(key) && !contents_->keys().find(key)) {
@@ -370,10 +380,11 @@ void Index::postpone_job(Bytes key, const Entry* entry) {
 
 // Sets record_ from the value of a key that has not expired. Fails if the record does not fit in memory.
 Status Index::extract(const Entry& entry, const ValueRef& value) {
-    // A number in a JSON array takes one byte, but about a hundred while it is indexed.
+    // A number in a JSON array takes one byte, but about a hundred while it is indexed, and every field may select it.
     constexpr std::size_t kMaxUncheckedBytes = std::size_t{16} * 1024;
     Document document{value, keyspace_.now()};
-    if (document.is_json() && estimated_bytes(value) > kMaxUncheckedBytes) document.limit_memory();
+    if (document.is_json() && estimated_bytes(value) * definition().fields.size() > kMaxUncheckedBytes)
+        document.limit_memory();
     Status valid = schema_->extract(entry.key(), document, record_);
     if (document.has_lacked_memory()) {
         record_ = {};
@@ -416,7 +427,9 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     const bool is_large = contents_->compare(doc, record_) > kMaxInlineWork;
     const bool is_sliced = is_large && urgency != Urgency::now;
     if (is_sliced && job_ != nullptr) return postpone_job(key, entry);
-    if ((is_large || max_synonym_groups_ > 1) && !has_room_for_terms(definition(), record_, max_synonym_groups_)) {
+    const std::size_t growth =
+        is_large || max_synonym_groups_ > 1 ? max_growth_of(definition(), record_, max_synonym_groups_) : 0;
+    if (growth != 0 && !has_room_to_grow(growth, keyspace_.search->promised_bytes())) {
         record_ = {};
         unreadable_.emplace(key);
         read_status_ = too_large_to_index(key);
@@ -430,7 +443,7 @@ void Index::apply(Bytes key, const Entry* entry, Urgency urgency) {
     if (rebuilt_ != nullptr) offer_to_rebuild(doc, entry, urgency);
     if (!is_sliced) return contents_->apply(doc, record_).finish();
     KEEL_DCHECK(job_ == nullptr);  // invariant 1: no document stays half applied
-    job_ = std::make_unique<Job>(Job{doc, std::exchange(record_, {}), value_bytes_of(entry)});
+    job_ = std::make_unique<Job>(Job{doc, std::exchange(record_, {}), value_bytes_of(entry), growth});
     for (FieldValues& values : job_->record.fields) values.detach();
     job_->steps = contents_->apply(doc, job_->record);
 }
@@ -441,6 +454,7 @@ void Index::apply_from_backlog() {
     std::string key = postponed_removals_.empty() ? backlog_.begin()->first : *postponed_removals_.begin();
     remove_from_backlog(key);
     const Entry* const entry = find_entry(key);
+    if (entry != nullptr && is_left_to_scan()) return;
     if (std::shared_ptr<const KeyLoad> load = start_load(keyspace_, entry))
         loading_.push_back({std::move(key), std::move(load)});
     else

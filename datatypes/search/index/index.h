@@ -91,7 +91,7 @@ class Index {
     // ---- Changes. Catalog::schedule() must follow.
 
     void start_scan();
-    // Ignores the keys that it does not contain until a new scan has begun. Does nothing if it has readers.
+    // Ignores new and changed keys until a new scan has begun. Does nothing if it has readers.
     void postpone_build(bool frees_contents);
     void extend(Definition definition, bool scans);
     void add_synonyms(Bytes group, std::span<const Bytes> words, bool scans);
@@ -132,6 +132,7 @@ class Index {
         DocId doc;
         Record record;
         std::size_t value_bytes;
+        std::size_t max_growth;
         Steps steps{};
     };
     struct Load {
@@ -140,6 +141,8 @@ class Index {
     };
 
     [[nodiscard]] bool is_frozen() const { return frozen_readers_ != 0; }
+    // Whether a scan that has not begun will read each key again, and nobody reads the index until then.
+    [[nodiscard]] bool is_left_to_scan() const { return is_build_postponed_ && readers_.empty(); }
     // An empty index that shares the schema and the synonyms of this one.
     [[nodiscard]] std::unique_ptr<Index> make_sibling() const;
     [[nodiscard]] const Entry* find_entry(Bytes key) const;
@@ -193,7 +196,8 @@ class Index {
     std::size_t deferred_removals_ = 0;
     std::size_t postponed_jobs_ = 0;
     UnixMs awaited_ms_ = 0;
-    std::size_t reported_garbage_ = 0;  // these four to the Catalog
+    std::size_t reported_garbage_ = 0;  // these to the Catalog
+    std::size_t reported_promise_ = 0;
     std::size_t reported_data_bytes_ = 0;
     std::size_t reported_defined_bytes_ = 0;
     std::size_t reported_removing_ = 0;

@@ -180,10 +180,12 @@ std::optional<Bytes> Schema::payload_of(const Document& document, std::string& s
 bool Schema::passes_filter(Bytes key, const Document& document) const {
     std::vector<DocumentFilter::Property> properties(filter_paths_.size());
     std::string scratch;
+    std::size_t copied_bytes = 0;
     for (std::size_t i = 0; i < properties.size(); ++i) {
         const Bytes name = filter_->property_names()[i];
         const std::optional<Bytes> text = name == "__key" ? key : document.text(filter_paths_[i], scratch);
         if (!text) continue;
+        if (!document.allows_filter_copy(copied_bytes += text->size())) return false;
         properties[i] = std::string{*text};
         const std::optional<FieldId> field = definition_.find_field(name);
         if (!field || definition_.fields[*field].type != FieldType::numeric) continue;
