@@ -22,6 +22,7 @@ constexpr ErrorText kBareForce{"ERR FAILOVER with force option requires both a t
 constexpr ErrorText kNotReplica{"ERR FAILOVER target HOST and PORT is not a replica."};
 constexpr ErrorText kNotVoter{"ERR FAILOVER target replica is not one of the voters (`consistency-voters`)."};
 constexpr ErrorText kNotOnline{"ERR FAILOVER target replica is not online."};
+constexpr ErrorText kNotResponding{"ERR FAILOVER target voter does not respond. Add TIMEOUT to wait for it."};
 
 constexpr ErrorText kIsPrimary{"ERR PSYNC FAILOVER can't be sent to a master."};
 constexpr ErrorText kOtherHistory{"ERR PSYNC FAILOVER replid must match my replid."};
@@ -80,6 +81,10 @@ Status Failover::begin(const Request& request) {
         if (target == nullptr) return kNotReplica;
         if (!target->is_online()) return kNotOnline;
         if (!is_eligible(*target)) return kNotVoter;
+        // Without a timeout, a voter that hangs would stop the writes until its link times out.
+        const Voter* const voter = node_.voters().record().voters.find(target->voter);
+        const bool is_silent = voter != nullptr && node_.voters().acks().find_responsive(*voter) == nullptr;
+        if (is_silent && request.timeout_ms == 0) return kNotResponding;
         KEEL_TRY(host_.check_successor(*target));
         requested_voter_ = target->voter;
         log_notice("FAILOVER requested to {}:{}.", request.to->host, request.to->port);

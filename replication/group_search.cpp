@@ -283,6 +283,14 @@ std::string GroupSearch::obstacle() const {
                            entry_text(twin->address));
     }
     if (table().excludes_self()) return "the list does not include this server";
+    const bool has_primary = !node_.follows() || node_.link().up();
+    if (table().doubt() != PeerTable::Doubt::none && !has_primary) {
+        return fmt::format(
+            "{}, so this server does not contact the voters in its voter file. If its directory is a copy, stop it and "
+            "delete that file",
+            table().doubt() == PeerTable::Doubt::group ? "the list has none of its former addresses"
+                                                       : "its former entry does not lead to this server");
+    }
     if (is_searching() && !find_formed_group() && !find_forming_group()) {
         const Result<Address> founder = find_founder();
         return founder ? std::string{} : std::string{founder.error().text()};

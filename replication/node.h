@@ -164,7 +164,9 @@ class Node final : private ReplicaLink::Owner, private StreamListener, private V
     void on_ack_wanted(bool now, bool fsync) override;
     [[nodiscard]] std::optional<std::uint64_t> on_disk() const override { return host_.on_disk(); }
     [[nodiscard]] bool has_data() const override { return host_.has_data(); }
-    [[nodiscard]] bool may_connect() const override { return host_.may_connect(); }
+    [[nodiscard]] bool may_connect() const override {
+        return host_.may_connect() && voters_.peers().may_contact(link_.primary());
+    }
     void on_record(Bytes text) override;
 
     // node_voters.cpp: ReplicaLink::Owner,

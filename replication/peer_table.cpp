@@ -82,6 +82,7 @@ PeerState PeerState::parse(Bytes line, std::int64_t now_us) {
 bool PeerTable::is_configured() const { return !settings_.peers.empty(); }
 
 void PeerTable::update(std::int32_t port) {
+    if (!is_configured() || !record_.voters.any()) doubt_ = Doubt::none;
     if (!is_configured() && settings_.sentinel_port == 0 && entries_.empty()) return;
     std::vector<Entry> entries;
     std::string text;
@@ -102,6 +103,46 @@ void PeerTable::update(std::int32_t port) {
     entries_ = std::move(entries);
     digest_ = is_configured() ? XXH64(text.data(), text.size(), 0) : 0;
     own_ = is_configured() ? find_own_entry(port) : std::nullopt;
+    resolve_doubt(port);
+}
+
+void PeerTable::begin() {
+    loaded_ = record_.voters.all;
+    begun_us_ = clock_.steady_us();
+    const bool has_others = std::ranges::any_of(loaded_, [this](const Voter& voter) { return voter.id != record_.id; });
+    const Doubt first = record_.voters.find(record_.id) != nullptr ? Doubt::identity : Doubt::group;
+    doubt_ = is_configured() && has_others ? first : Doubt::none;
+}
+
+bool PeerTable::is_original(std::int32_t port) const {
+    const auto leads_here = [this](const Entry& entry) { return entry.last && is_self(*entry.last); };
+    const auto own = std::ranges::find(loaded_, record_.id, &Voter::id);
+    const Entry* const old = own != loaded_.end() ? at(own->address) : nullptr;
+    if (old != nullptr && leads_here(*old)) return true;
+    if (find_twin() != nullptr) return false;
+    // Its own name may not resolve yet.
+    const Address announced{settings_.announce_ip, settings_.announce_port != 0 ? settings_.announce_port : port};
+    const bool is_announced = at(announced) != nullptr && clock_.steady_us() - begun_us_ >= kPeerAnswerLifeUs;
+    if (old == nullptr) return is_announced || std::ranges::any_of(entries_, leads_here);
+    if (old->address == announced) return is_announced;
+    // The original may only be down, unless another voter has taken its address.
+    return old->last && !old->last->id.empty() && old->last->id != record_.id &&
+           std::ranges::any_of(entries_, leads_here);
+}
+
+void PeerTable::resolve_doubt(std::int32_t port) {
+    if (doubt_ == Doubt::identity && is_original(port)) doubt_ = Doubt::group;
+    const auto is_listed = [this](const Voter& voter) { return at(voter.address) != nullptr; };
+    if (doubt_ == Doubt::group && std::ranges::any_of(loaded_, is_listed)) doubt_ = Doubt::none;
+}
+
+void PeerTable::note_contact(const Address& voter) {
+    if (std::ranges::contains(loaded_, voter, &Voter::address)) doubt_ = Doubt::none;
+}
+
+bool PeerTable::may_contact(const Address& address) const {
+    return doubt_ == Doubt::none ||
+           (doubt_ == Doubt::group && !std::ranges::contains(loaded_, address, &Voter::address));
 }
 
 // An outdated DNS record can lead any entry to this server for a while, so the settings and the known entry come first.

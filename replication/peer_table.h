@@ -7,6 +7,15 @@
 // The entry that answers with this server's voter id is its own, so no rule about interfaces, NAT or names is needed.
 // Without that setting, it asks the voters instead if it has a discovery port.
 //
+// A server that starts on a copy of a voter's directory would vote in that voter's name, and so could form a second
+// majority. After a start, a voter therefore uses the addresses in its voter file only on evidence that it is the original:
+//
+//     Doubt::identity ── an entry leads to itself, and no twin is at its old address ──> Doubt::group
+//     Doubt::group    ── the setting has one of those addresses ───────────────────────> Doubt::none
+//     either          ── a voter contacts it from one of those addresses ──────────────> Doubt::none
+//
+// With Doubt::group, it still contacts other addresses, so a group whose addresses have all changed finds itself.
+//
 // Not here: what a server without a group does with the answers (group_search.h).
 #pragma once
 
@@ -74,6 +83,15 @@ class PeerTable {
     void update(std::int32_t port);
     void on_answer(const Address& peer, PeerState state);
 
+    enum class Doubt : std::uint8_t { none, group, identity };
+    // The record has just been loaded.
+    void begin();
+    // A voter is at this address, and takes this server for a member.
+    void note_contact(const Address& voter);
+    [[nodiscard]] Doubt doubt() const { return doubt_; }
+    // For anything but the question above.
+    [[nodiscard]] bool may_contact(const Address& address) const;
+
     [[nodiscard]] bool is_configured() const;
     [[nodiscard]] const std::vector<Entry>& entries() const { return entries_; }
     // Null unless it has answered a recent question.
@@ -96,6 +114,8 @@ class PeerTable {
   private:
     [[nodiscard]] std::optional<Address> find_own_entry(std::int32_t port) const;
     [[nodiscard]] bool is_self(const PeerState& state) const { return state.id == record_.id && state.run == run_; }
+    [[nodiscard]] bool is_original(std::int32_t port) const;
+    void resolve_doubt(std::int32_t port);
     [[nodiscard]] const Entry* at(const Address& address) const;
 
     const Replication& settings_;
@@ -105,6 +125,9 @@ class PeerTable {
     std::vector<Entry> entries_;
     std::optional<Address> own_;
     std::uint64_t digest_ = 0;
+    Doubt doubt_ = Doubt::none;
+    std::vector<Voter> loaded_;  // from the voter file
+    std::int64_t begun_us_ = 0;
 };
 
 }  // namespace keel::repl

@@ -24,6 +24,10 @@ VoterRequest own_request(const VoterRecord& record, const VoterHost& host, Voter
     return {kind, epoch, addressee.id, {record.id, host.own_address()}, record.voters};
 }
 
+void contact(VoterHost& host, const PeerTable& peers, const Voter& voter, const VoterRequest& request) {
+    if (peers.may_contact(voter.address)) host.send_to_voter(voter, request);
+}
+
 // A server that may have the data of another group stores the list without its place, until its link has come up. It then
 // belongs to the group, but has acknowledged nothing, and its data has no position, also in a backup of that moment.
 bool is_provisional(const VoterList& list) { return list.any() && list.place == LogEnd{}; }
@@ -60,6 +64,7 @@ void VoterGroup::begin(VoterRecord record, bool has_all) {
     timer_.set_timeout(election_timeout_ms(settings_.replication, host_.cluster_failover().timeout_ms));
     timer_.restart();
     record_ = std::move(record);
+    peers_.begin();
     is_recovering_ = record_.voters.any() && !has_all;
     record_.clean_end.reset();  // before it acknowledges anything
     if (record_.promises_leases && rules_.remembers_lease) lease_.assume(clock_.steady_us());
@@ -186,8 +191,8 @@ void VoterGroup::note_address(const std::string& voter, const Address& address) 
     if (candidate == nullptr || candidate->id == record_.id || node_.has_primary_link() || !waits_for_other(voter))
         return;
     if (address.is_loopback() && !address_of(*candidate).is_loopback()) return;
-    host_.send_to_voter({candidate->id, address_of(*candidate)},
-                        {Kind::pre_vote, record_.epoch, candidate->id, {voter, address}, record_.voters});
+    contact(host_, peers_, {candidate->id, address_of(*candidate)},
+            {Kind::pre_vote, record_.epoch, candidate->id, {voter, address}, record_.voters});
 }
 
 Address VoterGroup::address_of(const Voter& voter) const {
@@ -200,11 +205,11 @@ Address VoterGroup::address_of(const Voter& voter) const {
 void VoterGroup::send(Kind kind, std::uint64_t epoch, const Voter& voter) {
     if (kind == Kind::pre_vote && node_.leads() && publisher_.leads_current_epoch())
         return send(Kind::rejoin, acks_.epoch(), voter);
-    host_.send_to_voter({voter.id, address_of(voter)}, own_request(record_, host_, kind, epoch, voter));
+    contact(host_, peers_, {voter.id, address_of(voter)}, own_request(record_, host_, kind, epoch, voter));
 }
 
 void VoterGroup::report_higher_epoch(const Voter& primary) {
-    host_.send_to_voter(primary, own_request(record_, host_, Kind::higher_epoch, record_.epoch, primary));
+    contact(host_, peers_, primary, own_request(record_, host_, Kind::higher_epoch, record_.epoch, primary));
 }
 
 void VoterGroup::on_request(const std::optional<VoterRequest>& request, Bytes from, const Reply& reply) {
@@ -216,6 +221,7 @@ void VoterGroup::on_request(const std::optional<VoterRequest>& request, Bytes fr
     if (own.any() && request->voters.group != own.group) return reply({AnswerCode::wrong_group});
     Address sender = request->sender.address;
     if (sender.host.empty()) sender.host = from;
+    peers_.note_contact(sender);
     note_address(request->sender.id, sender);
     switch (request->kind) {
         case Kind::vote: return handle_vote_request(*request, sender, reply);
@@ -321,7 +327,8 @@ void VoterGroup::handle_vote_request(const VoterRequest& request, const Address&
     for (const Voter& voter : request.voters.all) {
         const Voter seen{voter.id, address_of(voter)};
         if (is_repeated || seen == voter || voter.id == request.sender.id || !rules_.relays_vote_request) continue;
-        host_.send_to_voter(seen, {Kind::vote, request.epoch, seen.id, {request.sender.id, candidate}, request.voters});
+        contact(host_, peers_, seen,
+                {Kind::vote, request.epoch, seen.id, {request.sender.id, candidate}, request.voters});
     }
     const bool is_restored =
         !has_list() && request.voters.formed && rules_.detects_foreign_disk;  // see accept_primary()
@@ -376,6 +383,7 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     probes_.on_answer(voter, answer);
     // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
     const auto* const primary = std::get_if<KnownPrimary>(&answer);
+    if (primary != nullptr && primary->address) peers_.note_contact(*primary->address);
     if (primary != nullptr && primary->id != voter && primary->epoch == record_.epoch && primary->address &&
         node_.replicates_from(*primary->address) && rules_.ignores_lone_primary)
         return;
@@ -621,7 +629,7 @@ void VoterGroup::probe_voters() {
     for (const Voter& voter : probed.all) {
         const Replica* const replica = voter.id == record_.id ? nullptr : acks_.find_responsive(voter);
         if (replica != nullptr && probes_.begin_probe(voter, replica->session))
-            host_.send_to_voter(voter, own_request(record_, host_, Kind::health, acks_.epoch(), voter));
+            contact(host_, peers_, voter, own_request(record_, host_, Kind::health, acks_.epoch(), voter));
     }
 }
 

@@ -83,7 +83,10 @@ class VoterGroup final : private Election::Owner {
     // `consistency_state` of INFO.
     [[nodiscard]] Bytes state() const;
 
-    [[nodiscard]] PeerTable& peers() { return peers_; }
+    template <typename Self>
+    [[nodiscard]] auto& peers(this Self& self) {
+        return self.peers_;
+    }
     [[nodiscard]] ListlessStart& listless_start() { return listless_start_; }
 
     // This server's data was lost, or differs from its primary's.

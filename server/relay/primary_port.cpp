@@ -172,7 +172,8 @@ void PrimaryPort::follow_primary() {
     const repl::Node& node = core_.replicator.node();
     static const repl::Address kNone;
     const bool is_needed = core_.settings.replication.has_relay_port() || thread_.relayed() + arrivals_.size() != 0;
-    const bool follows = is_needed && node.follows() && node.link().is_enabled();
+    const bool follows = is_needed && node.follows() && node.link().is_enabled() &&
+                         node.voters().peers().may_contact(node.link().primary());
     if (!follows && term_.empty() && link_.next_work_us(false) == kNeverUs) return;
     if (link_.set_primary(follows ? node.link().primary() : kNone)) {
         thread_.recall_all();

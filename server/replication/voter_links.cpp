@@ -22,7 +22,13 @@ VoterLinks::VoterLinks(Dialer& dialer, const Replication& settings) : dialer_(di
 VoterLinks::~VoterLinks() = default;
 
 void VoterLinks::ask(const repl::Voter& voter, const repl::VoterRequest& request, std::int64_t now_us) {
-    send(connections_[voter.id], voter.address, repl::wire::format_request(request), now_us);
+    // An election may have to connect and authenticate, which fails once a password has changed or a certificate has expired.
+    constexpr std::int64_t kMaxProbedAgeUs = 15'000'000;
+    Connection& connection = connections_[voter.id];
+    const bool is_probe = request.kind == repl::VoterRequest::Kind::health;
+    if (is_probe && connection.unanswered == 0 && now_us - connection.opened_us >= kMaxProbedAgeUs)
+        connection.link.reset();
+    send(connection, voter.address, repl::wire::format_request(request), now_us);
 }
 
 void VoterLinks::ask_peer(const repl::Address& peer, Bytes question, std::int64_t now_us) {
@@ -42,6 +48,7 @@ void VoterLinks::send(Connection& connection, const repl::Address& address, Byte
     if (!usable) {
         const LinkTarget target{address.host, integer_text(address.port)};
         connection = {address, dialer_.connect(target, LinkPurpose::replication, [] {}), 0, 0, now_us};
+        connection.opened_us = now_us;
         if (!settings_.primary_auth.empty()) {
             std::vector<Bytes> words{"AUTH", settings_.primary_user, settings_.primary_auth};
             if (settings_.primary_user.empty()) words.erase(words.begin() + 1);

@@ -51,6 +51,7 @@ class VoterLinks {
         std::int64_t asked_us = 0;
         Release release = Release::v0_1;  // announced before a vote
         bool is_peer = false;
+        std::int64_t opened_us = 0;
     };
 
     void send(Connection& connection, const repl::Address& address, Bytes question, std::int64_t now_us);

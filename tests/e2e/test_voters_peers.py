@@ -1,14 +1,16 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """`consistency-peers`: servers with the same list form one group, and never two."""
 
+import contextlib
 import itertools
 import shutil
 import subprocess
+import time
 
 import pytest
 
 import cluster_tool
-from keel import BINARY, free_port, keel_only, plain_only, stopped, wait_for
+from keel import BINARY, free_port, info_of, keel_only, plain_only, stopped, wait_for
 from levels import call, code, voter_group
 from metrics_port import get, problems
 from peer_groups import crash, empty_directory, peer_group, peer_list, primary_of, start_peer, state
@@ -220,6 +222,53 @@ def test_a_copied_voter_file_is_named_with_both_addresses(start):
     copy.wait_log("127.0.0.1:%d has the same voter file" % original.port, 20)
     original.wait_log("127.0.0.1:%d has the same voter file" % copy.port, 20)
     assert "has the same voter file" in cluster_tool.run("status", via=primary, status=None).stdout
+
+
+@pytest.mark.parametrize("original", [0, 1], ids=["primary", "replica"])
+@pytest.mark.parametrize("listed", ["itself", "the group", "a dead voter"])
+def test_a_server_on_a_copied_directory_stays_out_of_the_group(start, tmp_path, original, listed):
+    servers = peer_group(start)
+    assert call(servers[0], "CONSISTENCY", "QUORUM", "SET", "k", 1) == "OK"
+    wait_for(lambda: call(servers[original], "GET", "k") == b"1")
+    assert call(servers[original], "SAVE") == "OK"
+    for name in "dump.rdb", "dump.rdb.voter":
+        shutil.copy(servers[original].file(name), tmp_path)
+    port, ports = free_port(), [server.port for server in servers]
+    if listed == "a dead voter":
+        port = servers[2].port
+        crash(servers.pop())
+    connections = [server.info("stats")["sync_full"] for server in servers]
+    copy = start_peer(start, port, [port] if listed == "itself" else ports, {"dir": tmp_path}, ready=False)
+    copy.wait_log("If its directory is a copy" if listed == "itself" else "has the same voter file")
+    assert copy.info("replication").get("master_link_status") != "up" and "Connecting to MASTER" not in copy.log()
+    assert call(servers[0], "CONSISTENCY", "QUORUM", "INCR", "k") == 2
+    assert [server.info("stats")["sync_full"] for server in servers] == connections
+    if listed == "a dead voter":
+        return
+    # The copy would give the last voter a majority.
+    for server in servers[original], servers[1 - original]:
+        crash(server)
+    time.sleep(6)  # several election timeouts
+    assert [call(server, "SET", "k", 3) == "OK" for server in (copy, servers[2])] == [False, False]
+
+
+def test_a_changed_password_without_masterauth_ends_the_readiness(start):
+    servers = peer_group(start)
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(server.client()) for server in servers]
+        assert [client("CONFIG", "SET", "requirepass", "new") for client in clients] == ["OK"] * 3
+        wait_for(lambda: info_of(clients[0], "replication")["consistency_state"] == "degraded", 60)
+        assert [client("CONFIG", "SET", "masterauth", "new") for client in clients] == ["OK"] * 3
+        wait_for(lambda: info_of(clients[0], "replication")["consistency_state"] == "ready", 60)
+        assert [client("CONFIG", "SET", "requirepass", "") for client in clients] == ["OK"] * 3
+
+
+def test_a_failover_to_a_frozen_voter_needs_a_timeout(start):
+    primary, frozen, _ = peer_group(start)
+    with stopped(frozen):
+        wait_for(lambda: state(primary) == "degraded")
+        assert "does not respond" in call(primary, "FAILOVER", "TO", "127.0.0.1", frozen.port)
+        assert call(primary, "SET", "k", 1) == "OK"
 
 
 def test_a_voter_that_has_lost_its_list_does_not_start_as_a_primary(start):
