@@ -84,7 +84,8 @@ void add_replica(Rows& rows) {
     rows.push_back(integer("replica-keep-data-time", repl<&Replication::keep_data_s>, {0, kMaxInt},
                            {kPublic, kLocal, kLive},
                            "Seconds for which a replica keeps its data, and can be promoted, after its primary has "
-                           "restarted empty. 0 resynchronizes immediately."));
+                           "restarted empty. 0 resynchronizes immediately. From 1000000000, the replica also keeps its "
+                           "data if a primary without an AOF has restarted from an older snapshot."));
 }
 
 void add_primary(Rows& rows) {
@@ -200,8 +201,8 @@ void add_consistency(Rows& rows) {
             "consistency-election-timeout", repl<&Replication::election_timeout_ms>, {0, kMaxConsistencyTimeoutMs},
             {kPublic, kLocal, kLive},
             "Milliseconds without a reply from the primary after which the voters elect another one: 0, or at least "
-            "500. With 0 they wait 15 seconds after the link has failed, which leaves the failover to Sentinel. Not "
-            "for cluster mode.")
+            "500. With 0 they wait 15 seconds after the link has failed, which leaves the failover to Sentinel. "
+            "With consistency-peers, 0 means 2000. Not for cluster mode.")
             .checked(check_election_timeout));
     rows.push_back(
         string("consistency-group-name", repl<&Replication::group_name>, {kPublic, kLocal, kLive},

@@ -15,16 +15,32 @@
 
 namespace keel::repl {
 
+// From this `replica-keep-data-time` on, a replica also keeps its data if may_have_lost_writes(). keel-migrate uses that.
+inline constexpr std::int32_t kStrictKeepDataS = 1'000'000'000;
+
+[[nodiscard]] inline Bytes info_field(Bytes info, Bytes name) {
+    for (Bytes rest = info; !rest.empty();) {
+        Bytes line = take_word(rest, '\n');
+        if (take_word(line, ':') == name) return take_word(line, '\r');
+    }
+    return {};
+}
+
+// Whether a primary without an AOF cannot show that it has the writes up to `own`, as after a restart from a snapshot.
+[[nodiscard]] inline bool may_have_lost_writes(Bytes info, const Position& own) {
+    const auto field = [info](Bytes name) { return info_field(info, name); };
+    const auto reaches = [&](Bytes name, std::uint64_t offset) {
+        return std::cmp_greater_equal(parse_integer(field(name)).value_or(-1), offset);
+    };
+    if (field("role") != "master" || field("aof_enabled") != "0") return false;
+    if (field("master_replid") == own.id) return !reaches("master_repl_offset", own.offset);
+    return field("master_replid2") != own.id || !reaches("second_repl_offset", own.offset + 1);
+}
+
 // The primary's replication ID if it has lost the data up to `own`, and otherwise empty. `earlier_id` is the previous
 // result, which holds although clients have written since.
 [[nodiscard]] inline Bytes emptied_history_id(Bytes info, const Position& own, Bytes earlier_id) {
-    const auto field = [info](Bytes name) {
-        for (Bytes rest = info; !rest.empty();) {
-            Bytes line = take_word(rest, '\n');
-            if (take_word(line, ':') == name) return take_word(line, '\r');
-        }
-        return Bytes{};
-    };
+    const auto field = [info](Bytes name) { return info_field(info, name); };
     const Bytes id = field("master_replid");
     if (field("role") != "master" || id == own.id || field("master_replid2") == own.id) return {};
     if (id == earlier_id) return id;

@@ -309,8 +309,11 @@ std::size_t ReplicaLink::take_line(Bytes input) {
         const Bytes info = input.substr(newline + 1, static_cast<std::size_t>(info_bytes));
         const std::size_t end = newline + 1 + static_cast<std::size_t>(info_bytes) + 2;
         if (input.size() < end) return 0;
-        if (const std::optional<Position> own = owner_.position())
-            began_empty_ = emptied_history_id(info, *own, began_empty_);
+        if (const std::optional<Position> own = owner_.position()) {
+            if (greeting_.empty()) began_empty_ = emptied_history_id(info, *own, began_empty_);
+            is_primary_older_ =
+                settings_.replication.keep_data_s >= kStrictKeepDataS && may_have_lost_writes(info, *own);
+        }
         on_line("+OK");
         return end;
     }
@@ -354,7 +357,9 @@ void ReplicaLink::on_line(Bytes line) {
     // Invariant 3. Redis and Valkey do not report an empty start in the handshake.
     const bool is_peer = ping_error_.empty() && greeting_.empty() && denial_.empty();
     const bool may_keep_data = has_primary_data_ && settings_.replication.keep_data_s > 0 && owner_.has_data();
-    if (!is_peer || !may_keep_data || settings_.cluster_enabled) return on_handshake_done();
+    const bool is_strict = ping_error_.empty() && settings_.replication.keep_data_s >= kStrictKeepDataS;
+    is_primary_older_ = false;
+    if (!(is_peer || is_strict) || !may_keep_data || settings_.cluster_enabled) return on_handshake_done();
     std::string request;
     append_request(request, {"INFO"});
     expected_.assign(1, Reply::info);
@@ -431,7 +436,8 @@ bool ReplicaLink::keeps_old_data() {
     const std::optional<Position> position = owner_.position();
     const bool is_same = (position && position->id == began_empty_) || last_primary_replid_ == began_empty_ ||
                          owner_.descends_from(began_empty_);
-    if (!has_primary_data_ || began_empty_.empty() || is_same || !owner_.has_data()) return false;
+    const bool is_emptied = !began_empty_.empty() && !is_same;
+    if (!has_primary_data_ || !(is_emptied || is_primary_older_) || !owner_.has_data()) return false;
     const std::int64_t now_us = clock_.steady_us();
     const std::int64_t time_us = settings_.replication.keep_data_s * kSecond;
     const bool begins = keeps_since_us_ == 0;
@@ -446,9 +452,9 @@ bool ReplicaLink::keeps_old_data() {
     // A server that voters let lead takes their data over.
     const Bytes leaves = owner_.abilities().empty() ? Bytes{} : Bytes{"CONFIG SET consistency-voters 0 and "};
     last_error_ = fmt::format(
-        "the primary restarted without data. This replica keeps its data for another {} s (`replica-keep-data-time`): "
+        "the primary restarted {}. This replica keeps its data for another {} s (`replica-keep-data-time`): "
         "send it {}REPLICAOF NO ONE to promote it with that data",
-        (left_us + kSecond - 1) / kSecond, leaves);
+        is_emptied ? "without data" : "from older data", (left_us + kSecond - 1) / kSecond, leaves);
     if (begins)
         log_warning("Postponing synchronization with the primary {}:{}: {}", primary_.host, primary_.port, last_error_);
     host_.disconnect();

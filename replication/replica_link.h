@@ -311,6 +311,7 @@ class ReplicaLink {
     bool is_load_inherited_ = false;   // the snapshot that is loading came before follow()
     std::string last_primary_replid_;  // of the history that it last followed
     std::string began_empty_;          // the id of its history, if that began without data
+    bool is_primary_older_ = false;    // see kStrictKeepDataS
     std::int64_t keeps_since_us_ = 0;  // this server's data, which it lacks; 0: it does not
     int full_failures_ = 0;            // since the link last held for a minute
     int rejections_ = 0;               // since the link was last up for ten minutes (invariant 5)

@@ -362,14 +362,15 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_voters_membership test_consistency_clients test_store_faults test_memory_limit test_memory_pool
               test_memory_limit_replicas test_memory_large_values test_memory_large_transfers test_memory_holes
               test_memory_restarts test_memory_bursts test_memory_units test_memory_overflow test_replication_batches
-              test_user_limits test_sliced_collections test_runbooks)
+              test_user_limits test_sliced_collections test_runbooks test_migrate_tool_losses test_memory_indexes)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_namespace_feed test_settings_cluster test_settings_comparison test_admission_matrix test_acl_databases
                test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence
                test_slot_migration_peers test_cluster_key_retention test_cluster_membership test_cluster_scan test_cluster_shutdown
                test_cluster_peers test_cluster_routing test_info_newest test_network_settings test_peer_settings test_redirect test_replay_failures
                test_replication_peers test_setting_effects test_stream_state test_backup_connection test_search_definitions
-               test_sentinel_operations test_hash_shapes test_migrate_tool test_migrate_tool_moves test_runbooks)
+               test_sentinel_operations test_hash_shapes test_migrate_tool test_migrate_tool_moves test_runbooks
+               test_migrate_tool_losses)
 # Files about persistence and replication, which asan.e2e may run with forkless snapshots.
 set(e2e_forkless test_append_log test_consistency_command test_failover test_inherited_state test_loading test_log_file
                  test_newest_data test_process test_replication test_replication_data test_replication_links

@@ -105,11 +105,14 @@ Connection::~Connection() {
 // `operation` returns a positive number on success.
 template <typename Operation>
 Result<std::size_t> Connection::retry_on_signal(Operation operation) {
+    constexpr int kSignalPatienceMs = 1000;
     while (true) {
         errno = 0;
         const auto result = operation();
         if (result > 0) return static_cast<std::size_t>(result);
         if (errno != EINTR) return io_error(errno);
+        if (yields_to_signals_ && !wait_readable(kSignalPatienceMs))
+            return Error{"interrupted while waiting for the server"};
     }
 }
 

@@ -43,6 +43,8 @@ class Connection {
     [[nodiscard]] Result<ReplyValue> send(const Command& command);
     // The server's IP address.
     [[nodiscard]] const std::string& ip() const { return ip_; }
+    // From now on, a read or a write fails if a signal interrupts it and the server stays silent for another second.
+    void yield_to_signals() { yields_to_signals_ = true; }
 
     // ---- For pipelines, and for data that must not be held in memory as a whole
 
@@ -66,6 +68,7 @@ class Connection {
     ReplyReader reader_;
     std::string input_;
     std::size_t consumed_ = 0;  // of input_
+    bool yields_to_signals_ = false;
 };
 
 class Connector {

@@ -32,7 +32,7 @@ void set_different(Comparison& comparison, std::string reason) {
 
 // Empty if only the values remain to be compared.
 Bytes difference_in_lifetime(const Dump& source, const Dump& target) {
-    if (source.exists() != target.exists()) return source.exists() ? "the target lacks it" : "only the target has it";
+    if (source.exists() != target.exists()) return source.exists() ? kAbsentOnTarget : "only the target has it";
     return source.exists() && source.expires_at != target.expires_at ? "the expiry times differ" : "";
 }
 

@@ -10,6 +10,8 @@
 
 namespace keel::migrate {
 
+inline constexpr Bytes kAbsentOnTarget = "the target lacks it";  // a Comparison::reason
+
 struct Comparison {
     enum class Verdict {
         equal,

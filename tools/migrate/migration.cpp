@@ -130,14 +130,20 @@ Result<Method> choose_method(Migration& migration, const Options& options) {
     }
     KEEL_TRY(check_primary(migration.target));
     KEEL_TRY(check_replaceable(migration, options.replace));
+    // Without a fence, nothing shows that an earlier run of the same command has finished.
+    if (options.writers_stopped && !check_replaceable(migration, /*may_replace=*/false))
+        return Error{
+            "the target has data, which may be the result of a switch. If it is not, run sync with --replace first"};
     if (options.method == Method::scan) return Method::scan;
     KEEL_TRY(const std::string obstacle, find_replication_obstacle(migration.source, migration.target));
     if (obstacle.empty()) {
         KEEL_TRY(const bool is_at_risk,
                  would_restart_empty_target(migration.source.first().node, migration.target.first().node));
-        if (!is_at_risk || options.method == Method::replication) return Method::replication;
-        print_note(
-            "Replication is not used, because the source has no persistence, and its restart would empty the target.");
+        KEEL_TRY(const bool omits_updates, may_omit_vector_updates(migration.source));
+        if (!(is_at_risk || omits_updates) || options.method == Method::replication) return Method::replication;
+        print_note(fmt::format("Replication is not used, because {}.",
+                               is_at_risk ? "the source has no persistence, and its restart would empty the target"
+                                          : "Redis does not replicate a VADD that updates an element"));
         return Method::scan;
     }
     if (options.method == Method::replication) return Error{"replication is not possible, because " + obstacle};

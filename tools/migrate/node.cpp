@@ -35,6 +35,8 @@ bool is_temporary_reply(const ReplyValue& reply) {
 
 Result<Node> Node::connect(const client::Connector& connector, Bytes role, const client::Address& address) {
     auto connection = connector.connect(address);
+    // A frozen target must not keep the source paused. The source has to be awaited, to resume its writes.
+    if (connection && role == "target") (*connection)->yield_to_signals();
     if (connection) return Node{role, address, *std::move(connection)};
     const Bytes cause = connection.error().text();
     std::string text = fmt::format("cannot connect to the {} {}: {}", role, address.text(), cause);

@@ -32,13 +32,13 @@ Result<std::optional<std::string>> read_own_keep_data_time(Node& node) {
     return own_s >= 0 && own_s < kLongKeepDataS ? std::optional{std::to_string(own_s)} : std::nullopt;
 }
 
-Status report_emptied_source(const Node& source, Deployment& target) {
+Status report_lost_data(const Node& source, Deployment& target, Bytes how = "without its data") {
     KEEL_TRY(const std::uint64_t copied_keys, target.count_all_keys());
     return Error{
-        fmt::format("{} has restarted without its data, and the target has {}. To keep those, send the target "
+        fmt::format("{} has restarted {}, and the target has {}. To keep those, send the target "
                     "REPLICAOF NO ONE and CONFIG REWRITE now. To migrate what the source has instead, repeat the "
                     "command with --replace",
-                    source.name(), counted(copied_keys, "key"))};
+                    source.name(), how, counted(copied_keys, "key"))};
 }
 
 bool receives_stream_of(const client::InfoFields& replica, const client::InfoFields& primary) {
@@ -85,7 +85,13 @@ Status check_source_not_emptied(Deployment& source, Deployment& target, bool is_
     KEEL_TRY(const std::uint64_t keys, source.count_all_keys());
     const bool began_empty = info.text("aof_enabled") == "0" && info.text("rdb_last_load_keys_loaded") == "0";
     if (keys > 0 && !began_empty) return {};
-    return report_emptied_source(node, target);
+    return report_lost_data(node, target);
+}
+
+Result<bool> may_omit_vector_updates(Deployment& source) {
+    if (source.first().info.values.contains("keel_version")) return false;
+    KEEL_TRY(const CommandStatistics statistics, read_command_statistics(source.first().node));
+    return statistics.contains("vadd");
 }
 
 Result<bool> would_restart_empty_target(Node& source, Node& target) {
@@ -139,6 +145,9 @@ Result<std::string> find_replication_obstacle(Deployment& source, Deployment& ta
     if (!read_only) return std::string{"the target refuses CONFIG"};
     if (source.endpoint().connection.tls && !target.endpoint().connection.tls)
         return std::string{"only the source uses TLS"};
+    KEEL_TRY(const std::optional<std::string> requires_tls, target.first().node.setting("tls-replication"));
+    if (requires_tls == "yes" && !source.endpoint().connection.tls)
+        return std::string{"the target replicates with TLS, and the URL of the source has none"};
     return std::string{};
 }
 
@@ -221,8 +230,9 @@ Status await_link(Deployment& source, Deployment& target) {
         KEEL_TRY(const client::InfoFields replica, to.info("replication"));
         if (replica.text("role") == "master") return temporary_error(to.name() + " is no longer a replica");
         if (receives_stream_of(replica, primary)) return {};
-        if (replica.text("master_link_error").contains("restarted without data"))
-            return report_emptied_source(from, target);
+        if (replica.text("master_link_error").contains("restarted without data")) return report_lost_data(from, target);
+        if (replica.text("master_link_error").contains("restarted from older data"))
+            return report_lost_data(from, target, "from an older snapshot");
         const bool is_receiving = replica.text("master_sync_in_progress") == "1";
         if (is_receiving || prepares_snapshot_for_replica(primary)) deadline_ms = steady_ms() + patience_ms;
         if (steady_ms() > deadline_ms) return link_failure(from, to, replica.text("master_link_error"));

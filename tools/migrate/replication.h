@@ -46,4 +46,7 @@ struct LinkState {
 // Lets such a replica resynchronize with its emptied primary.
 [[nodiscard]] Status give_up_kept_data(Node& node);
 
+// Redis does not replicate a VADD that updates an element, and `verify` cannot see the difference.
+[[nodiscard]] Result<bool> may_omit_vector_updates(Deployment& source);
+
 }  // namespace keel::migrate

@@ -9,7 +9,7 @@
 //     raise      fence the source, and complete again if it has changed       the source refuses writes until
 //     commit     save the fence                    the same                     `switch` or `cancel` is run
 //     release    promote the target                delete its claim           the target is the primary
-//     retire     make the source its replica       disconnect its clients
+//     retire     save, and attach the source       save the target
 //
 // Invariants:
 //   1. The source refuses writes before the target is released, and does so without a time limit (fence.h).
@@ -140,25 +140,37 @@ Status check_enough_replicas(Node& target, bool source_will_follow) {
                     target.name())};
 }
 
-// A diskless load leaves no file. The target would restart empty, and then empty the source, which is its replica.
-Status save_after_diskless_load(Node& target) {
-    KEEL_TRY(const std::optional<std::string> diskless, target.setting("repl-diskless-load"));
-    KEEL_TRY(const std::optional<std::string> append_only, target.setting("appendonly"));
-    KEEL_TRY(const std::optional<std::string> save_points, target.setting("save"));
-    if (diskless.value_or("disabled") == "disabled" || append_only == "yes" || save_points.value_or("").empty())
-        return {};
-    for (bool has_begun = false;;) {
-        KEEL_TRY(const client::InfoFields info, target.info("persistence"));
-        if (info.text("rdb_bgsave_in_progress") == "1") {
-            print_status("Waiting for the target's snapshot");
-            KEEL_TRY(sleep_ms(50));
-        } else if (!std::exchange(has_begun, true)) {
-            KEEL_TRY(target.call({"BGSAVE"}));
-        } else {
-            if (info.text("rdb_last_bgsave_status") == "ok") return {};
-            return Error{fmt::format("{} cannot save a snapshot. See its log for the cause", target.name())};
-        }
+// Until it has saved, a target without an AOF would restart from a snapshot that precedes the switch, or from none.
+// Returns false if the snapshot is still being written. The operator's next step may wait for the tool, so it does not.
+Result<bool> save_switched_data(Deployment& target) {
+    constexpr std::int64_t kMaxWaitMs = 5000;
+    struct Saver {
+        Node* node;
+        bool has_begun = false;
+    };
+    std::vector<Saver> savers;
+    for (Shard& shard : target.shards()) {
+        KEEL_TRY(const std::optional<std::string> append_only, shard.node.setting("appendonly"));
+        KEEL_TRY(const bool persists, has_persistence(shard.node));
+        if (persists && append_only != "yes") savers.push_back({&shard.node});
     }
+    for (const std::int64_t deadline_ms = steady_ms() + kMaxWaitMs; !savers.empty();) {
+        if (steady_ms() > deadline_ms) return false;
+        for (auto saver = savers.begin(); saver != savers.end();) {
+            KEEL_TRY(const client::InfoFields info, saver->node->info("persistence"));
+            if (info.text("rdb_bgsave_in_progress") == "1") {
+                ++saver;
+            } else if (!std::exchange(saver->has_begun, true)) {
+                KEEL_TRY(saver++->node->call({"BGSAVE"}));
+            } else if (info.text("rdb_last_bgsave_status") == "ok") {
+                saver = savers.erase(saver);
+            } else {
+                return Error{fmt::format("{} cannot save a snapshot. See its log for the cause", saver->node->name())};
+            }
+        }
+        KEEL_TRY(sleep_ms(5));
+    }
+    return true;
 }
 
 // A replica ignores its maxmemory, but would evict keys as a primary.
@@ -239,6 +251,11 @@ class Switch {
 
     Status prepare_by_replication() {
         KEEL_TRY(await_link(migration_.source, migration_.target));
+        KEEL_TRY(const bool omits_updates, may_omit_vector_updates(migration_.source));
+        if (omits_updates && options_.method != Method::replication)
+            return Error{
+                "Redis does not replicate a VADD that updates an element. Send the target REPLICAOF NO ONE, and add "
+                "--method scan --replace. If no VADD has updated an element, add --method replication instead"};
         const auto catch_up = [this] { return await_source_offset(); };
         KEEL_TRY(const Verification verification, verify_data(migration_.source, migration_.target, catch_up));
         print_verification(verification);
@@ -248,8 +265,7 @@ class Switch {
                 "send the target REPLICAOF NO ONE, and add --method scan --replace"};
         KEEL_TRY(check_memory_limit(migration_.target.first().node));
         KEEL_TRY(source_can_follow_, can_follow_target(migration_));
-        KEEL_TRY(check_enough_replicas(migration_.target.first().node, source_can_follow_ && fence_));
-        return save_after_diskless_load(migration_.target.first().node);
+        return check_enough_replicas(migration_.target.first().node, source_can_follow_ && fence_);
     }
 
     Status stop_writes_and_complete(std::int64_t pause_ms) {
@@ -327,15 +343,32 @@ class Switch {
 
     // The switch has succeeded, so failures are only warnings.
     void retire_source() {
-        if (!fence_) return print_warning("the source still accepts writes, which would be lost. Shut it down");
         const auto succeeds = [](const Status& status) {
             if (!status) print_warning(status.error().text());
             return status.has_value();
         };
-        const bool is_replica = source_can_follow_ && succeeds(start_replication(migration_.source, migration_.target));
+        const auto is_saved = [&] {
+            const Result<bool> saved = save_switched_data(migration_.target);
+            if (!saved || !*saved)
+                print_warning(fmt::format("{}. Keep the source's data until the target has saved a snapshot",
+                                          saved ? "the target is still saving" : saved.error().text()));
+            return saved.value_or(false);
+        };
+        if (!fence_) {
+            is_saved();
+            return print_warning("the source still accepts writes, which would be lost. Shut it down");
+        }
         succeeds(fence_->dismiss_clients());
+        const bool is_replica = is_saved() && source_can_follow_ && succeeds(attach_source());
         if (is_replica && succeeds(fence_->lift())) return print_result("The source is now a replica of the target.");
         print_result("The source keeps its data, and refuses writes with NOREPLICAS.");
+    }
+
+    // The tool's own connection was closed with those of the clients, some of which may have returned since.
+    Status attach_source() {
+        KEEL_TRY(Deployment source, Deployment::connect(options_.source));
+        KEEL_TRY(start_replication(source, migration_.target));
+        return fence_->dismiss_clients();
     }
 
     Status await_source_offset() {

@@ -87,6 +87,11 @@ Status check_source_kept_its_data(Deployment& source, Deployment& target, const 
             return would_delete(fmt::format("after a restart or a failover, {} lacks {} of the {} that it has had",
                                             source.shards()[i].node.name(), lost[i], counted(copied[i], "key")));
     }
+    // A value that went back cannot be told from a new write. A group recovers from a replica instead of a snapshot.
+    const client::InfoFields& info = source.first().info;
+    if (source.kind() == Deployment::Kind::single && info.text("aof_enabled") == "0" && copied.front() > 0)
+        return would_delete(fmt::format("{} has restarted without an AOF, so the target may have newer data",
+                                        source.first().node.name()));
     return {};
 }
 

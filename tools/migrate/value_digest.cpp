@@ -52,12 +52,46 @@ constexpr std::pair<Bytes, Shape> kComparedFields[] = {
     {"retentionTime", Shape::exact},     {"sourceKey", Shape::exact}, {"labels", Shape::members},
 };
 
-// Servers order members and format numbers differently, so this ignores the order of all tokens.
-std::uint64_t hash_json_tokens(Bytes document) {
+std::uint64_t combine(std::uint64_t before, std::uint64_t next) {
+    return XXH3_64bits_withSeed(&next, sizeof next, before);
+}
+
+// The length of the string, number or literal at the start of `text`.
+std::size_t json_scalar_length(Bytes text) {
+    if (text.front() != '"') return std::min(text.find_first_of(",:]}", 1), text.size());
+    std::size_t at = 1;
+    while (at < text.size() && text[at] != '"') at += text[at] == '\\' ? 2U : 1U;
+    return std::min(at + 1, text.size());
+}
+
+// Servers order the members of objects and format numbers differently. Each value is hashed with its path, so the sum
+// depends on everything else.
+std::uint64_t hash_json(Bytes document) {
+    struct Container {
+        std::uint64_t path;
+        std::uint64_t elements = 0;
+        bool is_array;
+    };
+    std::vector<Container> open;
+    std::uint64_t path = 0;
     std::uint64_t sum = 0;
-    for (const Bytes token : client::split(document, "{}[],:")) {
-        const std::optional<double> number = parse_double(token);
-        sum += number ? hash_text(double_text(*number), 0) : hash_text(token, 0);
+    while (!document.empty()) {
+        const char first = document.front();
+        const Bytes token = document.substr(0, Bytes{"{}[],:"}.contains(first) ? 1 : json_scalar_length(document));
+        document.remove_prefix(token.size());
+        if (first == '{' || first == '[') {
+            sum += hash_text(token, path);
+            open.push_back({.path = path, .is_array = first == '['});
+        } else if ((first == '}' || first == ']') && !open.empty()) {
+            open.pop_back();
+        } else if (document.starts_with(':') && !open.empty()) {
+            path = hash_text(token, open.back().path);
+        } else if (first != ',' && first != ':') {
+            const std::optional<double> number = parse_double(token);
+            sum += number ? hash_text(double_text(*number), path) : hash_text(token, path);
+        }
+        if ((first == '[' || first == ',') && !open.empty() && open.back().is_array)
+            path = combine(open.back().path, open.back().elements++);
     }
     return sum;
 }
@@ -85,16 +119,12 @@ class DigestReader {
     [[nodiscard]] const std::string& error() const { return error_; }
 
   private:
-    static std::uint64_t combine(std::uint64_t before, std::uint64_t next) {
-        return XXH3_64bits_withSeed(&next, sizeof next, before);
-    }
-
     Result<std::uint64_t> read_scalar(Shape shape) {
         KEEL_TRY(const ReplyValue reply, node_.receive());
         if (is_temporary_reply(reply) || (reply.is_error() && reply.text.starts_with("NOPERM")))
             return node_.refusal("to read a value", reply);
         if (reply.is_error() && error_.empty()) error_ = reply.text;
-        if (shape == Shape::json) return hash_json_tokens(reply.text);
+        if (shape == Shape::json) return hash_json(reply.text);
         const std::optional<double> number = shape == Shape::scored ? parse_double(reply.text) : std::nullopt;
         if (number) return hash_text(double_text(*number == 0 ? 0 : *number), 0);  // keel stores -0 as 0
         return hash_text(reply.text, static_cast<std::uint64_t>(reply.integer));

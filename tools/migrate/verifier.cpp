@@ -37,6 +37,7 @@ class Verifier {
     struct Suspect {
         std::string reason;
         std::uint64_t source_digest = 0;
+        bool was_on_target = true;  // in any round
         int stable_rounds = 0;
     };
     using Suspects = std::map<std::string, Suspect>;
@@ -69,7 +70,7 @@ class Verifier {
             if (one.verdict == Comparison::Verdict::partly_equal)
                 ++result_.partly_compared;
             else
-                found[one.key] = {std::move(one.reason), one.source_digest};
+                found[one.key] = {one.reason, one.source_digest, one.reason != kAbsentOnTarget};
         }
         return found;
     }
@@ -89,6 +90,7 @@ class Verifier {
         for (auto& [key, now] : remaining) {
             const Suspect& before = suspects[key];
             if (now.source_digest == before.source_digest) now.stable_rounds = before.stable_rounds + 1;
+            now.was_on_target = now.was_on_target || before.was_on_target;
         }
         suspects = std::move(remaining);
         return {};
@@ -106,7 +108,7 @@ class Verifier {
         }
         for (const auto& [database, suspects] : std::exchange(suspects_, {})) {
             for (const auto& [key, suspect] : suspects) {
-                if (suspect.stable_rounds < kStableRounds)
+                if (suspect.stable_rounds < kStableRounds && suspect.was_on_target)
                     ++result_.changing;
                 else
                     result_.differences.add(

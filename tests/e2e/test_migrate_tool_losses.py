@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""keel-migrate keeps the newest copy of the data across crashes and repeated commands, and verify tells the truth."""
+
+import signal
+import time
+
+import pytest
+
+import keel
+from keel import keel_only, wait_for
+from migrate_tool import PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, run, start_server
+
+pytestmark = keel_only
+both_methods = pytest.mark.parametrize("method", ["replication", "scan"])
+SNAPSHOTS = {"appendonly": "no", "save": "3600 1"}
+
+
+def add_keys(server, prefix, count):
+    assert call(server, "MSET", *(word for i in range(count) for word in (f"{prefix}:{i}", i))) == "OK"
+
+
+@both_methods
+def test_a_crash_of_the_target_after_the_switch_loses_no_migrated_key(start, method):
+    old, new = start_server(start, "redis-7.0", SNAPSHOTS), start_server(start, "keel", SNAPSHOTS)
+    add_keys(old, "early", 10)
+    run("sync", old, new, "--once", "--method", method)
+    assert call(new, "SAVE") == "OK"
+    add_keys(old, "late", 100)
+    run("switch", old, new)
+    crash_and_restart(new)
+    assert call(new, "DBSIZE") == 110 and "To move back" in run("cancel", old, new, status=1)
+
+
+@both_methods
+@pytest.mark.parametrize("kind", ["redis-7.0", "redis-8.8", "valkey-9.1", "keel"])
+def test_a_source_that_restarts_from_an_older_snapshot_does_not_take_the_target_along(start, kind, method):
+    old, new = start_server(start, kind, SNAPSHOTS), start_server(start, "keel")
+    add_keys(old, "early", 100)
+    with Running("sync", old, new, "--method", method) as tool:
+        tool.wait_output("has caught up")
+        assert call(old, "SAVE") == "OK" and call(old, "SET", "early:1", "newer") == "OK"
+        wait_for(lambda: call(new, "GET", "early:1") == b"newer")
+        crash_and_restart(old)
+        assert tool.wait() == 1 and "--replace" in tool.output()
+    assert "--replace" in run("switch", old, new, status=1) and call(new, "GET", "early:1") == b"newer"
+    run("switch", old, new, "--replace")
+    assert call(new, "GET", "early:1") == b"1"
+
+
+@pytest.mark.parametrize("kind", ["redis-7.0", "valkey-9.1", "keel"])
+def test_replication_continues_after_a_source_has_saved_and_restarted(start, kind):
+    old, new = start_server(start, kind, SNAPSHOTS), start_server(start, "keel")
+    run("sync", old, new, "--once")
+    add_keys(old, "early", 10)
+    wait_for(lambda: call(new, "DBSIZE") == 10)
+    old.restart()
+    add_keys(old, "late", 10)
+    run("switch", old, new)
+    assert call(new, "DBSIZE") == 20
+
+
+def test_updated_vectors_arrive_from_redis(start):
+    old, new, early = start_server(start, "redis-8.8"), start_server(start, "keel"), start_server(start, "keel")
+    assert ", by replication." in run("sync", old, early, "--once")
+    assert call(old, "VADD", "v", "VALUES", 2, 1, 0, "a", "NOQUANT") == 1
+    assert ", by scan." in run("sync", old, new, "--once")
+    assert call(old, "VADD", "v", "VALUES", 2, 0, 1, "a", "NOQUANT") == 0
+    assert "does not replicate a VADD" in run("switch", old, early, status=1)
+    run("switch", old, new)
+    assert [float(value) for value in call(new, "VEMB", "v", "a")] == [0, 1]
+
+
+def test_a_repeated_switch_without_a_fence_keeps_the_new_writes(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "early", 10)
+    command = ["switch", old, new, "--writers-stopped", "--replace"]
+    run(*command)
+    add_keys(new, "late", 10)
+    assert "result of a switch" in run(*command, status=1) and call(new, "DBSIZE") == 20
+
+
+@pytest.mark.parametrize("one, other, status", [
+    ('{"a":1,"b":{"c":[1,2],"d":"x:,]\\""}}', '{"b":{"d":"x:,]\\"","c":[1,2]},"a":1}', 0),
+    ('{"alice":100,"bob":0}', '{"alice":0,"bob":100}', 3), ("[1,2]", "[2,1]", 3), ("[[1],2]", "[[1,2]]", 3),
+    ('{"a":{}}', '{"a":[]}', 3), ('[{"a":1},{"a":2}]', '[{"a":2},{"a":1}]', 3), ('["a,b"]', '["b,a"]', 3)])
+def test_verify_ignores_only_the_order_of_json_members(start, one, other, status):
+    old, new = start(), start()
+    assert call(old, "JSON.SET", "j", "$", one) == call(new, "JSON.SET", "j", "$", other) == "OK"
+    run("verify", old, new, status=status)
+
+
+def test_verify_reports_a_busy_key_that_the_target_lacks(start):
+    old, new = start(), start()
+    with old.client() as client:
+        client("INCR", "counter")
+        with Running("verify", old, new) as tool:
+            wait_for(lambda: client("INCR", "counter") and tool.process.poll() is not None, 60, 0.001)
+            assert tool.wait() == 3 and "the target lacks it" in tool.output()
+
+
+def test_a_signal_resumes_the_source_while_the_target_is_frozen(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "early", 10)
+    with Tripwire() as tripwire:
+        with tripwire.holding([PAUSE], "switch", tripwire.proxy(old), new, "--timeout", 3600) as tool:
+            new.kill(signal.SIGSTOP)
+        try:
+            deadline = time.monotonic() + keel.hang_timeout(30)
+            while tool.process.poll() is None and time.monotonic() < deadline:
+                time.sleep(1.5)  # for the tool to block. An earlier signal would only test less
+                tool.process.send_signal(signal.SIGINT)
+            assert tool.process.poll() == 130, tool.output()
+        finally:
+            new.kill(signal.SIGCONT)
+    assert accepts_writes(old) and contents(old) == contents(new)
