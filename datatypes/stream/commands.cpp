@@ -139,18 +139,20 @@ Status xdelex(Context& cx) {
     if (stream == nullptr) return reply_not_found(cx.reply(), option.ids.size());
     KEEL_TRY(const std::vector<StreamId> ids, read_ids(option.ids));
     std::vector<StreamId> deleted;
-    std::vector<StreamId> were_pending;  // DELREF also removes references to entries that were deleted earlier
+    std::uint64_t were_pending = 0;  // DELREF also removes references to entries that were deleted earlier
+    if (option.references == References::erase) {
+        KEEL_TRY(replicate_references(cx, key.text, *stream, ids));
+    }
     cx.reply().array(ids.size());
     for (const StreamId id : ids) {
-        if (option.references == References::erase && is_pending(*stream, id)) were_pending.push_back(id);
+        if (option.references == References::erase && is_pending(*stream, id)) ++were_pending;
         const Fate fate = delete_entry(*stream, id, option.references);
         if (fate == Fate::deleted) deleted.push_back(id);
         cx.reply().integer(static_cast<std::int64_t>(fate));
     }
     told_deleted(cx, key.text, deleted.size());
     replicate_deleted(cx, key.text, deleted);
-    if (deleted.empty()) cx.effects.count(were_pending.size());
-    replicate_forgotten(cx, key.text, *stream, were_pending);
+    if (deleted.empty()) cx.effects.count(were_pending);
     return {};
 }
 

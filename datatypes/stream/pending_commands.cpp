@@ -45,6 +45,11 @@ Status xackdel(Context& cx) {
     KEEL_TRY(const std::vector<StreamId> ids, read_ids(option.ids));
     std::vector<StreamId> acknowledged;
     std::vector<StreamId> deleted;
+    if (option.references == References::erase && cx.effects.heard()) {
+        std::vector<StreamId> own = ids;
+        std::erase_if(own, [group](StreamId id) { return group->pending_at(id) == nullptr; });
+        KEEL_TRY(replicate_references(cx, key.text, *stream, own));
+    }
     cx.reply().array(ids.size());
     for (const StreamId id : ids) {
         Fate fate = Fate::none;
@@ -61,9 +66,8 @@ Status xackdel(Context& cx) {
     }
     if (acknowledged.empty()) return {};
     if (!deleted.empty()) cx.changed(key.text, events::kXDel);
-    replicate_acknowledged(cx, {key.text, name, *group}, acknowledged);
+    if (option.references != References::erase) replicate_acknowledged(cx, {key.text, name, *group}, acknowledged);
     replicate_deleted(cx, key.text, deleted);
-    if (option.references == References::erase) replicate_forgotten(cx, key.text, *stream, acknowledged);
     return {};
 }
 

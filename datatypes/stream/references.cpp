@@ -89,9 +89,11 @@ Status check_trim(const Context& cx, const Stream& stream, const Trim& trim, Ref
     const bool erases = references == References::erase;
     const std::uint64_t commands = !cx.effects.heard() ? 0 : erases ? stream.groups().size() : 1;
     const std::uint64_t id_bytes = kCollectedIdBytes + commands * kPropagatedIdBytes;
+    const std::uint64_t key_bytes = commands * (1 + kPropagatedCopies) * cx.args.words()[1].size();
     const std::uint64_t most = erases ? std::min(pending, stream.length()) : stream.length();
-    if (most * id_bytes <= PoolRoom::free_bytes()) return {};
-    const Status fits = ResultMeter{cx}.require(covered_entries(stream, trim, most) * id_bytes);
+    if (most * id_bytes + key_bytes <= PoolRoom::free_bytes()) return {};
+    const std::uint64_t covered = covered_entries(stream, trim, most);
+    const Status fits = ResultMeter{cx}.require(covered == 0 ? 0 : covered * id_bytes + key_bytes);
     return fits || !fits.error().is(kNoMemoryForRead) ? fits : Status{kTrimTooLarge};
 }
 

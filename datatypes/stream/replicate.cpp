@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/stream/replicate.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include "datatypes/command/propagated_scripts.h"
+#include "datatypes/command/result_meter.h"
 #include "protocol/base/number.h"
 
 namespace keel::stream {
@@ -44,6 +48,25 @@ void replicate_deleted(Context& cx, Bytes key, std::span<const StreamId> ids) {
 void replicate_forgotten(Context& cx, Bytes key, const Stream& stream, std::span<const StreamId> ids) {
     if (ids.empty() || !cx.effects.heard()) return;
     for (const auto& [name, group] : stream.groups()) replicate_ids(cx, {"XACK", std::string{key}, name}, ids);
+}
+
+Status replicate_references(Context& cx, Bytes key, const Stream& stream, std::span<const StreamId> ids) {
+    constexpr std::size_t kPropagatedIdBytes = 160;  // as an argument, and in the buffers of the AOF and the replicas
+    if (!cx.effects.heard()) return {};
+    std::vector<std::pair<Bytes, std::vector<StreamId>>> references;
+    std::size_t bytes = 0;
+    for (const auto& [name, group] : stream.groups()) {
+        if (group->pending().empty()) continue;
+        std::vector<StreamId> pending;
+        std::ranges::copy_if(ids, std::back_inserter(pending), [&](StreamId id) { return group->pending_at(id) != nullptr; });
+        if (pending.empty()) continue;
+        bytes += (1 + kPropagatedCopies) * (key.size() + name.size()) + kPropagatedIdBytes * pending.size();
+        if (bytes > PoolRoom::free_bytes_for_write() && !cx.caller->is_obeyed)
+            return Error{"OOM Removing so many references at once does not fit in 'memory-limit'. Give fewer IDs"};
+        references.emplace_back(name, std::move(pending));
+    }
+    for (const auto& [name, pending] : references) replicate_ids(cx, {"XACK", std::string{key}, std::string{name}}, pending);
+    return {};
 }
 
 namespace {

@@ -25,6 +25,9 @@ void replicate_acknowledged(Context& cx, const Named& group, std::span<const Str
 // These entries went, and of them no group has these pending. In words that old servers know: XDEL, XACK.
 void replicate_deleted(Context& cx, Bytes key, std::span<const StreamId> ids);
 void replicate_forgotten(Context& cx, Bytes key, const Stream& stream, std::span<const StreamId> ids);
+// The same before the references are removed, which limits it to the groups that have them. It fails, and replicates
+// nothing, if the commands do not fit in memory.
+[[nodiscard]] Status replicate_references(Context& cx, Bytes key, const Stream& stream, std::span<const StreamId> ids);
 
 // A command that many servers do not know: they go on without. On its own it would be an error there, and the
 // transaction around it would not be applied.

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "datatypes/command/result_meter.h"
 #include "datatypes/command/value_replication.h"
 #include "datatypes/timeseries/write_options.h"
 #include "protocol/base/number.h"
@@ -85,6 +86,23 @@ void replicate_alteration(Context& cx, const Series& series, bool has_new_labels
     if (keeps_expired) command.add({kKeepExpiredOption});
     if (has_new_labels) command.add_labels(series.labels());
     cx.effects.replicate_as(cx.db().index(), std::move(command.arguments));
+}
+
+Status check_unexpired(const Context& cx, const Series& series) {
+    constexpr std::size_t kCopies = 2 + kPropagatedCopies;  // the payload, and its decoded form on a replica
+    static constexpr ErrorText kTooLarge{
+        "OOM Expired samples would become visible again, and sending them to the AOF and the replicas does not fit in "
+        "'memory-limit'"};
+    if (!cx.effects.heard() || !series.is_standalone() || cx.caller->is_obeyed || series.retained_from() <= 0)
+        return {};
+    const Timestamp to = series.retained_from() - 1;
+    std::size_t count = 0;
+    for (auto cursor = series.samples.range(0, to, Direction::forward);
+         cursor.next() != nullptr && count <= kMaxResentSamples;)
+        ++count;
+    const bool sends_series = !fits_add_commands(series.samples.range(0, to, Direction::forward));
+    const std::size_t bytes = sends_series ? series.memory() + series.key().size() : count * series.key().size();
+    return kCopies * bytes <= PoolRoom::free_bytes_for_write() ? Status{} : Status{kTooLarge};
 }
 
 void replicate_unexpired(Context& cx, const Series& series, Timestamp retained_before) {

@@ -40,6 +40,8 @@ void replicate_creation(Context& cx, const Series& series);
 void replicate_alteration(Context& cx, const Series& series, bool has_new_labels, bool keeps_expired);
 // Follows a command that may have moved retained_from() back from `retained_before`. A replica of a standalone series
 // has other expired samples than its primary, so it is sent those that are visible again.
+// check_unexpired() precedes such a command, and fails if that may not fit in memory.
+[[nodiscard]] Status check_unexpired(const Context& cx, const Series& series);
 void replicate_unexpired(Context& cx, const Series& series, Timestamp retained_before);
 
 }  // namespace keel::timeseries

@@ -361,6 +361,9 @@ Status ts_del(Context& cx) {
             if (write_destination(cx, *series, rule) != nullptr) return kDeleteBeyondRetention;
     }
     const Timestamp retained_before = series->retained_from();
+    if (const auto last = series->last(); last && from <= last->time && last->time <= to) {
+        KEEL_TRY(check_unexpired(cx, *series));
+    }
     prepare_deletion(cx, *series, from, to);
     const std::size_t count = delete_samples(cx, *series, from, to);
     if (count > 0) cx.changed(key.text, kSamplesDeleted);

@@ -72,6 +72,9 @@ Status ts_alter(Context& cx) {
     const bool has_new_labels = options.label_arguments && labels != series->labels();
     const bool keeps_expired = !has_new_options || options.keeps_expired || !replays_keel(cx);
     const Timestamp retained_before = series->retained_from();
+    if (altered.retention_ms == 0 || altered.retention_ms > series->options.retention_ms) {
+        KEEL_TRY(check_unexpired(cx, *series));
+    }
     if (has_new_options) set_options(cx, *series, altered, keeps_expired);
     if (has_new_labels) {
         before_relabel(cx.db(), *series);

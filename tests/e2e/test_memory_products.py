@@ -2,6 +2,7 @@
 """`memory-limit` holds for requests whose need is a product of two sizes, each of which is moderate."""
 import contextlib
 import json
+import json
 
 import pytest
 
@@ -211,3 +212,43 @@ def test_a_long_delivery_is_propagated_in_a_few_commands(start):
     with connect(server.restart()) as c:
         loaded, loaded_groups = c.pipeline(state)
         assert [(*row[:2], row[3]) for row in loaded] == [(*row[:2], row[3]) for row in pending] and loaded_groups == groups
+
+
+def test_references_are_propagated_only_for_the_groups_that_have_them(start):
+    server = start(WRITTEN_AT_ONCE)
+    ids = ["%d-0" % i for i in range(1, 3001)]
+    with connect(server) as c:
+        c.pipeline([*(["XADD", "s", one, "f", 1] for one in ids), *(["XGROUP", "CREATE", "s", i, 0] for i in range(300))])
+        c.pipeline(["XREADGROUP", "GROUP", i, "c", "STREAMS", "s", ">"] for i in range(2))
+        before = number(c, "persistence", "aof_current_size")
+        assert c("XACKDEL", "s", 0, "DELREF", "IDS", 1000, *ids[:1000]) == c("XDELEX", "s", "DELREF", "IDS", 1000, *ids[-1000:])
+        assert number(c, "persistence", "aof_current_size") - before < 100 * 2000
+    with connect(server.restart()) as c:
+        assert [c("XPENDING", "s", i)[0] for i in range(3)] == [1000, 1000, 0] and c("XLEN", "s") == 1000
+
+
+@pytest.mark.parametrize("name", ["C:\\tmp", "", "a\"b'c", "line\n"])
+def test_a_name_with_escapes_does_not_propagate_a_large_document(start, name):
+    server = start(WRITTEN_AT_ONCE)
+    path = "$[%s]" % json.dumps(name)
+    with connect(server) as c:
+        c.pipeline([["JSON.SET", "j", "$", "{}"], *(["JSON.SET", "j", "$.m%d" % i, '"%s"' % ("x" * 100_000)] for i in range(100))])
+        before = number(c, "persistence", "aof_current_size")
+        writes = [["JSON.SET", "j", path, 1], ["JSON.MERGE", "j", "$", json.dumps({name: None})],
+                  ["JSON.MERGE", "j", "$", json.dumps({name: {"a": 1}})], ["JSON.MERGE", "j", path, '{"b": 2}'],
+                  ["JSON.NUMINCRBY", "j", path + ".a", 1]]
+        assert c.pipeline(writes) == ["OK"] * 4 + [b"[2]"]
+        assert number(c, "persistence", "aof_current_size") - before < 10_000
+    with connect(server.restart()) as c:
+        assert json.loads(c("JSON.GET", "j", path)) == [{"a": 2, "b": 2}] and c("JSON.OBJLEN", "j") == 101
+
+
+@pytest.mark.parametrize("command", ["TS.ALTER t RETENTION 0", "TS.DEL t 2000000 +"])
+def test_expired_samples_that_could_not_be_propagated_stay_hidden(start, command):
+    server = start(WRITTEN_AT_ONCE)
+    with connect(server) as c:
+        c("TS.CREATE", "t", "ENCODING", "UNCOMPRESSED")
+        for first in range(0, 2_000_000, 2000):
+            c("TS.MADD", *(word for i in range(first + 1, first + 2001) for word in ("t", i, 1)))
+        assert c("TS.ALTER", "t", "RETENTION", 10) == "OK" and is_oom(c(*command.split()))
+        assert len(c("TS.RANGE", "t", "-", "+")) == 11

@@ -5,12 +5,31 @@
 #include "datatypes/json/commands/static_path.h"
 #include "datatypes/json/merge_patch.h"
 #include "datatypes/json/printer.h"
+#include "datatypes/keyspace/pool_room.h"
 
 namespace keel::json {
 
+namespace {
+
+// Its text can be six times as long. That is copied for the AOF and the replicas, which also parse it beside the original.
+bool is_too_large_to_send(Node value) {
+    constexpr std::size_t kCopies = 24;
+    return memory_of(value) > std::max(PoolRoom::free_bytes() / kCopies, PoolRoom::kMinRequestBytes / 16);
+}
+
+PortablePrefix sendable_prefix_of(Node root, Location location) {
+    PortablePrefix prefix = portable_prefix_of(root, location);
+    if (prefix.is_complete || !is_too_large_to_send(prefix.value)) return prefix;
+    Node value = root;
+    for (const std::uint32_t index : location) value = (*ChildIterator{value, index}).value;
+    return {.path = escaped_path_of(root, location), .value = value, .is_complete = true};
+}
+
+}  // namespace
+
 void EffectCommands::add_value(Node root, Location location) {
     if (sends_document_) return;
-    const PortablePrefix prefix = portable_prefix_of(root, location);
+    const PortablePrefix prefix = sendable_prefix_of(root, location);
     add(root, prefix.path, prefix.value);
 }
 
@@ -18,7 +37,7 @@ void EffectCommands::add_values(Node root, const Targets& targets) {
     std::string previous;  // adjacent targets can have the same ancestor
     for (const Target& target : targets) {
         if (sends_document_) return;
-        PortablePrefix prefix = portable_prefix_of(root, target.location);
+        PortablePrefix prefix = sendable_prefix_of(root, target.location);
         if (prefix.path != previous) add(root, prefix.path, prefix.value);
         previous = std::move(prefix.path);
     }
@@ -28,8 +47,9 @@ bool EffectCommands::add_merge(Node root, const Targets& targets, Node patch) {
     KEEL_CHECK(empty());
     for (const Target& target : targets) {
         if (sends_document_) break;
-        PortablePrefix prefix = portable_prefix_of(root, target.location);
-        if (!prefix.is_complete || !add_patch(root, prefix.path, target.node, patch)) {
+        PortablePrefix prefix = sendable_prefix_of(root, target.location);
+        if (!prefix.is_complete ||
+            !add_patch(root, prefix.path, target.node, patch, is_too_large_to_send(target.node))) {
             *this = {};
             return false;
         }
@@ -38,7 +58,7 @@ bool EffectCommands::add_merge(Node root, const Targets& targets, Node patch) {
 }
 
 // Deletions come last, because Redis deletes the key if the root is empty after one.
-bool EffectCommands::add_patch(Node root, std::string& path, Node target, Node patch) {
+bool EffectCommands::add_patch(Node root, std::string& path, Node target, Node patch, bool may_escape) {
     if (patch.kind() != Kind::object || target.kind() != Kind::object) {
         add(root, path, without_null_members(patch).node());
         return true;
@@ -48,10 +68,13 @@ bool EffectCommands::add_patch(Node root, std::string& path, Node target, Node p
         for (const Child& member : patch) {
             const std::optional<Child> old = target.find(member.name);
             if ((member.value.kind() == Kind::null) != deletes || (deletes && !old)) continue;
-            if (!append_portable_name(path, member.name)) return false;
+            if (!append_portable_name(path, member.name)) {
+                if (!may_escape) return false;
+                append_escaped_name(path, member.name);
+            }
             if (deletes) {
                 add(root, path, std::nullopt);
-            } else if (!add_patch(root, path, old ? old->value : Node{}, member.value)) {
+            } else if (!add_patch(root, path, old ? old->value : Node{}, member.value, may_escape)) {
                 return false;
             }
             path.resize(path_size);

@@ -4,7 +4,8 @@
 // instead of the request.
 //
 // Invariants:
-//   1. The commands have the same effect on keel, Redis and Valkey.
+//   1. The commands have the same effect on keel, Redis and Valkey. The exception is a name that needs escapes, in an
+//      object that is too large to be sent whole within `memory-limit`.
 //   2. Once they are larger than the document, or set the root, they are dropped, and the final document is sent.
 #pragma once
 
@@ -32,7 +33,7 @@ class EffectCommands {
     };
 
     void add(Node root, const std::string& path, std::optional<Node> value);
-    bool add_patch(Node root, std::string& path, Node target, Node patch);
+    bool add_patch(Node root, std::string& path, Node target, Node patch, bool may_escape);
 
     std::vector<Command> commands_;
     std::size_t bytes_ = 0;
