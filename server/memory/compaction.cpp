@@ -2,6 +2,7 @@
 #include "server/memory/compaction.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "datatypes/encodings/used_memory.h"
 #include "datatypes/keyspace/namespaces.h"
@@ -69,7 +70,10 @@ void Compaction::owe(std::uint64_t evicted_bytes) {
 }
 
 void Compaction::look() {
-    max_counted_holes_ = lasting_holes();
+    // A cache that is filled for the first time has evicted nothing yet, and its padding would take up the pool.
+    const std::uint64_t data = settings_.max_bytes != 0 ? data_bytes_() : 0;
+    const std::uint64_t growth = data - std::min(data, std::exchange(looked_data_bytes_, data));
+    max_counted_holes_ = std::min(lasting_holes() + growth, counted_holes());
     if (running()) return;
     measure();
     const std::uint64_t now = holes();

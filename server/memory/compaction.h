@@ -61,8 +61,8 @@ class Compaction {
     // Holes make the process larger than it should be. Cheap enough for every turn.
     [[nodiscard]] bool tight() const;
     // Holes that a pass has left, as far as they count against maxmemory: no more than an eighth of it. malloc adds a page
-    // to each large allocation, which is a fifth of a value of 20 kB. The figure grows by at most half of what is evicted, so
-    // the holes that clients' buffers leave evict no key by themselves.
+    // to each large allocation, which is a fifth of a value of 20 kB. The figure grows only with the data, or by half of what
+    // is evicted, so the holes that clients' buffers leave evict no key by themselves.
     [[nodiscard]] std::uint64_t lasting_holes() const {
         return left_holes_ <= kBorneHoleBytes ? 0 : std::min(counted_holes(), max_counted_holes_);
     }
@@ -96,8 +96,9 @@ class Compaction {
     std::uint64_t first_used_ = 0;   // ... and used memory then
     std::uint64_t left_holes_ = 0;   // by the last pass
     std::uint64_t max_counted_holes_ = 0;
-    std::uint64_t malloc_holes_ = 0;  // as last measured, and
-    std::uint64_t kept_pages_ = 0;    //   what malloc keeps of freed memory
+    std::uint64_t looked_data_bytes_ = 0;  // at the last look()
+    std::uint64_t malloc_holes_ = 0;       // as last measured, and
+    std::uint64_t kept_pages_ = 0;         //   what malloc keeps of freed memory
     std::int64_t next_pages_us_ = 0;
     std::int64_t hurry_until_us_ = 0;  // 0: no hurry
     bool giving_back_ = false;
