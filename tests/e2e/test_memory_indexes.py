@@ -7,7 +7,7 @@ import pytest
 
 from full_cache import CONFIG, LIMIT, MB, connect, number, within_the_limit
 from indexes import count, run, wait_until_indexed
-from keel import keel_only, plain_only
+from keel import keel_only, plain_only, wait_for
 
 pytestmark = [keel_only, plain_only]
 
@@ -108,3 +108,26 @@ def test_deleting_many_documents_of_many_indexes(start):
         run(c, *(["HSET", key, "n", 1] for key in keys[:3200]))
         with within_the_limit(server):
             assert c("DEL", *keys) == 3200 and count(c, "*", "i99") == 0
+
+
+def test_a_cursor_does_not_keep_an_index_from_stopping(start):
+    definition = PRODUCTS["names"][0]
+    server = start(NO_EVICTION)
+    with connect(server) as c:
+        create(c, 100, *definition)
+        run(c, "JSON.SET a $ 1", "JSON.SET b $ 1", *("FT.AGGREGATE i%d * WITHCURSOR COUNT 1" % i for i in range(100)))
+        run(c, ["JSON.MSET", *(word for i in range(60) for word in ("%060000d" % i, "$", i))])
+        server.wait_log(SUSPENDED)
+        assert number(c, "memory", "used_memory") < LIMIT + 8 * MB
+
+
+def test_a_field_that_is_added_during_the_first_build_can_be_abandoned(start):
+    server = start({"maxmemory": "24mb"})
+    with connect(server) as c:
+        run(c, *(["HSET", i, "n", i, "t", " ".join("w%dx%d" % (i, j) for j in range(30))] for i in range(20_000)))
+        run(c, "MULTI", "FT.CREATE i SCHEMA n NUMERIC", "FT.ALTER i SCHEMA ADD t TEXT", "EXEC")
+        server.wait_log("were added to the search index")
+        wait_for(lambda: c("FT.SEARCH", "i", "@n:[0 9]", "LIMIT", 0, 0) == [10] and c("SET", "k", 1) == "OK")
+        assert c("SAVE") == "OK"
+    with connect(server.restart()) as c:
+        assert count(c, "@n:[0 9]") == 10 and c("SET", "k", 2) == "OK"

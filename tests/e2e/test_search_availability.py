@@ -184,6 +184,22 @@ def test_long_queries_run_on_workers(start, workers):
         assert (stat(c, "total_worker_queries") > 0) == (workers > 0)
 
 
+def test_a_lookup_beside_a_long_query_ignores_an_abandoned_field(start):
+    server = start({"maxmemory": "24mb"})
+    with server.client() as c, server.client() as slow:
+        run(c, CREATE, *documents(SIZE))
+        run(c, *(["HSET", "doc:%d" % i, "u", "late " + " ".join("w%dx%d" % (i, j) for j in range(30))] for i in range(20_000)))
+        wait_until_indexed(c)
+        run(c, "FT.ALTER i SCHEMA ADD u TEXT")
+        server.wait_log("were added to the search index")
+        wait_for(lambda: c("SET", "k", 1) == "OK" and metric(c, "pending_keys") == 0)
+        set_delay(c, 20_000)
+        slow.send(*SLOW)
+        wait_for(lambda: metric(c, "running_queries") == 1)
+        assert run(c, "HSET doc:1 n 5", "FT.SEARCH i late LIMIT 0 0")[1] == [0]
+        set_delay(c, 0)
+
+
 def test_a_lookup_sees_a_write_without_waiting_for_a_long_query(start):
     server = start()
     with server.client() as c, server.client() as slow:

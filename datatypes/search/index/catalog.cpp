@@ -189,6 +189,7 @@ void Catalog::before_change(const Database& db, const Entry& entry) {
 // This is the bound for all of them.
 void Catalog::suspend(Index& index) {
     if (index.is_build_postponed_) return;
+    cursors.close_all(index);
     index.postpone_build(/*frees_contents=*/false);
     if (index.is_build_postponed_) on_suspend(index);
 }

@@ -55,7 +55,7 @@ class Contents {
     // Whether the next key that take_expired() returns is not a document yet.
     [[nodiscard]] bool may_gain_document(UnixMs now) const { return has_expired(now) && !live().has(next_to_expire()); }
     // Whether it has no key left, but more than a page of ids.
-    [[nodiscard]] bool can_shrink() const { return keys().end() > kPageIds && keys().size() == 0; }
+    [[nodiscard]] bool can_shrink() const { return keys().end() > kPageIds / 16 && keys().size() == 0; }
     // Whether the key is not a document, and take_expired() will return it.
     [[nodiscard]] bool awaits_expiry(Bytes key, UnixMs now) const;
 

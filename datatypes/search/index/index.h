@@ -59,7 +59,7 @@ class Index {
     // Of the definition and the synonyms. It is the same in every process.
     [[nodiscard]] std::uint64_t digest() const;
     [[nodiscard]] const Contents& contents() const { return *contents_; }
-    [[nodiscard]] const Refresh& refresh() const { return refresh_; }
+    [[nodiscard]] const Refresh& refresh() const { return *shown_refresh_; }
     [[nodiscard]] const Failures& failures() const { return failures_; }
     // Its prefixes without those that begin with another one.
     [[nodiscard]] const std::vector<std::string>& prefixes() const { return prefixes_; }
@@ -193,6 +193,7 @@ class Index {
     std::size_t scanned_keys_ = 0;
     std::size_t postponed_documents_ = 0;  // that postpone_build() has left to the scan
     Refresh refresh_{*this};
+    const Refresh* shown_refresh_ = &refresh_;  // an overlay hides the same fields as its index
     std::size_t deferred_removals_ = 0;
     std::size_t postponed_jobs_ = 0;
     UnixMs awaited_ms_ = 0;

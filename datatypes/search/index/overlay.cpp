@@ -16,6 +16,7 @@ Overlay* Overlay::of(Index& index) {
 
 Overlay::Overlay(Index& index)
     : index_(index), unchanged_(all_documents(index.contents())), changed_(index.make_sibling()) {
+    changed_->shown_refresh_ = &index.refresh_;
     unchanged_.left_out.emplace();
     for (const auto& [key, bytes] : index.backlog_) note_change(key);
 }

@@ -31,6 +31,7 @@ FieldId Refresh::complete_fields() const {
 }
 
 void Refresh::reset() {
+    if (is_building()) first_added_ = std::min(first_added_, first_incomplete_);
     first_incomplete_ = kMaxFields;
     incomplete_groups_.clear();
     owed_steps_ = 0;
@@ -60,6 +61,7 @@ void Refresh::begin(bool adds_keys) {
 void Refresh::add_fields(FieldId first) {
     begin(/*adds_keys=*/true);
     first_incomplete_ = std::min(first_incomplete_, first);
+    if (is_first_build()) first_added_ = std::min(first_added_, first);
 }
 
 void Refresh::add_synonyms(Bytes group) {
@@ -111,7 +113,8 @@ void Refresh::abandon(std::size_t free_bytes) {
     constexpr double kMinShare = 0.01;
     owed_steps_ = 0;
     Contents& contents = *index_.contents_;
-    const bool has_fields = !is_abandoned() && complete_fields() != index_.definition().fields.size();
+    const bool builds_all = first_added_ != kMaxFields && is_first_build() && index_.readers_.empty();
+    const bool has_fields = !is_abandoned() && (builds_all || complete_fields() != index_.definition().fields.size());
     if (!has_fields && !contents.has_replacement()) return;
     index_.interrupt_readers();
     index_.finish_job();
@@ -131,7 +134,10 @@ void Refresh::abandon(std::size_t free_bytes) {
         "and the build starts again when {} bytes are free",
         user_data(keel::quoted(index_.definition().name)), needed_bytes);
     announced = {};  // a replica may have begun this attempt too
-    leave_out({first_incomplete_, needed_bytes}, /*continues_scan=*/false);
+    if (!builds_all) return leave_out({first_incomplete_, needed_bytes}, /*continues_scan=*/false);
+    // A scan could not remove their words, because it waits for memory itself.
+    abandoned_ = {std::exchange(first_added_, kMaxFields), needed_bytes};
+    index_.postpone_build(/*frees_contents=*/true);
 }
 
 void Refresh::leave_out(const UnbuiltFields& fields, bool continues_scan) {
@@ -159,6 +165,7 @@ void Refresh::remove_abandoned_values(Record& record) const {
 // A replayed build does not stop at maxmemory, so it counts as ended.
 UnbuiltFields Refresh::unbuilt() const {
     if (is_abandoned()) return abandoned_;
+    if (first_added_ != kMaxFields && !index_.is_scan_replayed_) return UnbuiltFields{first_added_};
     const bool may_be_abandoned = complete_fields() != index_.definition().fields.size() && !index_.is_scan_replayed_;
     return may_be_abandoned ? UnbuiltFields{first_incomplete_} : UnbuiltFields{};
 }
@@ -205,6 +212,7 @@ void Refresh::note_started_query() {
 }
 
 void Refresh::note_step() {
+    if (!index_.is_scanning()) first_added_ = kMaxFields;
     if (!is_running_) return;
     is_running_ = is_building();
     stepped_ms_ = index_.keyspace_.now();

@@ -95,6 +95,7 @@ class Refresh {
 
     Index& index_;
     FieldId first_incomplete_ = kMaxFields;  // of the running scan
+    FieldId first_added_ = kMaxFields;       // of FT.ALTER, while the whole index is being built
     UnbuiltFields abandoned_;
     std::set<std::string, std::less<>> incomplete_groups_;
     std::size_t bytes_before_ = 0;  // of the contents, without the incomplete parts
