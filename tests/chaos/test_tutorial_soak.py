@@ -116,6 +116,11 @@ def make_noise(server, rng):
         time.sleep(2)
 
 
+def print_end_of_log(server):
+    """pytest shows it after a failure."""
+    print(f"---- log of port {server.port}", *server.log().splitlines()[-60:], sep="\n")
+
+
 class Deployment:
     def __init__(self, stack):
         self.ports, self.primary_ports = ([keel.free_port() for _ in range(3)] for _ in range(2))
@@ -126,6 +131,7 @@ class Deployment:
             server = keel.Server(text=text, args=["--port", port, "--primary-port", primary_port], ready=False, surroundings=[cgroup])
             server.port = port
             stack.callback(server.stop)
+            stack.callback(print_end_of_log, server)
             self.servers.append(server)
 
     def settle(self):
