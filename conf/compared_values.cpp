@@ -70,6 +70,8 @@ Value eviction_scope(const ComparedNode& node) {
     return profile::Setting{.value = scope_of(node.settings.memory.policy)};
 }
 
+Value hash_shapes(const ComparedNode& node) { return profile::yes_or_no(node.settings.encodings.hash_shapes); }
+
 Value voter_count(const ComparedNode& node) {
     return profile::count_of(static_cast<std::uint64_t>(node.settings.replication.consistency_voters));
 }

@@ -29,6 +29,7 @@ Value save_points(const ComparedNode& node);
 Value encryption(const ComparedNode& node);
 // Only which keys can be evicted, not in which order.
 Value eviction_scope(const ComparedNode& node);
+Value hash_shapes(const ComparedNode& node);
 Value voter_count(const ComparedNode& node);
 Value peer_list(const ComparedNode& node);
 Value user_levels(const ComparedNode& node);

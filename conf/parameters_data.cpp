@@ -86,7 +86,7 @@ void add_encodings(Rows& rows) {
                           {kPublic, kLocal, kLive},
                           "Maximum length of a field or value of a hash in listpack encoding.")
                        .also("hash-max-ziplist-value"));
-    rows.push_back(yes_no("hash-shapes", encoding<&Encodings::hash_shapes>, {kPublic, kLocal, kLive},
+    rows.push_back(yes_no("hash-shapes", encoding<&Encodings::hash_shapes>, {kPublic, compared::hash_shapes, kLive},
                           "Store the field names that many small hashes have in common only once."));
     rows.push_back(integer("hash-shape-sightings", encoding<&Encodings::hash_shape_sightings>, {1, 255},
                            {kPublic, kLocal, kLive, ParameterFlag::hidden},

@@ -96,6 +96,11 @@ class ClientSet final : public Sessions {
     // Closes a throttled client that has hung up, and drops its requests. Such clients would otherwise fill
     // `maxclients` if their user times out and reconnects.
     void close_abandoned();
+    // For the session of a connection: whether its client has closed it, and whether its input waits for the event loop.
+    [[nodiscard]] static bool has_hung_up(const Session& session) {
+        return static_cast<const Connection&>(session).hung_up || session.ended;
+    }
+    [[nodiscard]] static bool is_queued(const Session& session) { return static_cast<const Connection&>(session).resumed; }
 
     // ---- Sessions ----
 

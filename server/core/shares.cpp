@@ -67,9 +67,11 @@ void Share::charge(const UserUsage& cost, std::int64_t now_us) {
     may_be_in_debt_ = debt_end_us() > now;
 }
 
-bool Share::must_wait(const Session& session, const Call& call) {
-    may_be_in_debt_ = may_be_in_debt_ && debt_end_us() > static_cast<double>(all_.clock_.steady_us());
-    return may_be_in_debt_ && !never_waits(session, call);
+bool Share::must_wait(const Session& session, const Call& call, std::int64_t allowed_debt_us) {
+    if (!may_be_in_debt_) return false;
+    const double debt_us = debt_end_us() - static_cast<double>(all_.clock_.steady_us());
+    may_be_in_debt_ = debt_us > 0;
+    return debt_us > static_cast<double>(allowed_debt_us) && !never_waits(session, call);
 }
 
 void Share::park(Session& session) {

@@ -44,7 +44,7 @@ class Share {
     [[nodiscard]] const UserLimit& limit() const { return limit_; }
     // As of the last charge. If true, must_wait() decides.
     [[nodiscard]] bool may_be_in_debt() const { return may_be_in_debt_; }
-    [[nodiscard]] bool must_wait(const Session& session, const Call& call);
+    [[nodiscard]] bool must_wait(const Session& session, const Call& call, std::int64_t allowed_debt_us = 0);
     // Until it is the session's turn, and the debt is paid.
     void park(Session& session);
 

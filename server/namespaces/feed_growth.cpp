@@ -5,6 +5,7 @@
 #include <string>
 
 #include "conf/settings/encodings.h"
+#include "datatypes/hash/hash.h"
 #include "datatypes/hash/shape_table.h"
 #include "datatypes/keyspace/feed_keys.h"
 #include "datatypes/keyspace/keyspace.h"
@@ -80,6 +81,20 @@ bool has_feed_backlog(const Database& db, Bytes key) {
     if (entry == nullptr || entry->type() != Type::stream || stream::stream_of(entry)->length() == 0) return false;
     // A cluster has 16,384 streams, so a margin for each would be no bound.
     return keys_have_slots() || estimated_bytes(entry->value()) > kFeedMarginBytes;
+}
+
+bool may_unshape(const Keyspace& keyspace, const Footprint::Step& step) {
+    if (!step.has_valid_keys || !has(step.flags, Flag::write) || has(step.flags, Flag::denyoom)) return false;
+    const Call& call = *step.call;
+    if (call.command->spec().group != Group::hash || call.command->name() == "hpersist" || only_reads(call))
+        return false;
+    const Entry* const entry = keyspace.db(step.db).table().find(call.words[1], hash_key(call.words[1]));
+    return entry != nullptr && entry->type() == Type::hash && hash::is_shaped(hash::HashView{entry->value()}.form());
+}
+
+bool may_unshape(const Keyspace& keyspace, Footprint& footprint) {
+    if (hash::shape_table.size() == 0 || !has(footprint.flags(), Flag::write)) return false;
+    return std::ranges::any_of(footprint.steps(), [&](const auto& step) { return may_unshape(keyspace, step); });
 }
 
 bool may_add_data(Footprint& footprint, const SettingsView& settings) {

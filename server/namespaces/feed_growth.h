@@ -39,6 +39,11 @@ enum class FeedGrowth : std::uint8_t {
 // Whether the consumers are behind in the stream that gets the events of this key.
 [[nodiscard]] bool has_feed_backlog(const Database& db, Bytes key);
 
+// Whether a write without `denyoom`, such as HDEL or HEXPIRE, may make a hash store the names that it shares with others.
+// That can multiply its size, so such a write evicts at a limit, and gets OOM far above it.
+[[nodiscard]] bool may_unshape(const Keyspace& keyspace, const Footprint::Step& step);
+[[nodiscard]] bool may_unshape(const Keyspace& keyspace, Footprint& footprint);
+
 // Whether the request does more than remove and acknowledge, with or without a feed.
 [[nodiscard]] bool may_add_data(Footprint& footprint, const SettingsView& settings);
 

@@ -124,6 +124,9 @@ void NamespaceLimits::each_growth(Footprint& footprint, absl::FunctionRef<bool(c
         const bool adds = has(step.flags, Flag::denyoom);
         const bool is_script = has(step.flags, Flag::runs_script);
         const Namespace& source = namespaces_.in(step.db).of(call.words[step.keys.front().index]);
+        if (source.is_over_limit() && may_unshape(keyspace_, step) &&
+            !visit({*all_.at(&source), is_far_over_limit(source), false}))
+            return;
         for (const KeyPosition& key : step.keys) {
             const Namespace& space = namespaces_.in(step.written_db(key)).of(call.words[key.index]);
             if (overfills_feed(keyspace_, space, step, key)) {

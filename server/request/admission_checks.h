@@ -104,13 +104,21 @@ struct UserCeiling {
     static constexpr Origin kOrigins = Origin::client;
     static bool is_active(const auto& /*server*/, const Session& session) { return session.has_ceiling; }
     static bool passes_simple(auto& /*server*/, const Session& session, const Call& /*call*/) {
-        return !session.share.of->may_be_in_debt();
+        return !session.share.of->may_be_in_debt() && session.share.ticket == 0;
     }
     template <Origin>
-    static Verdict check(auto& /*server*/, Session& session, Request& request) {
+    static Verdict check(auto& server, Session& session, Request& request) {
         static constexpr ErrorText kAbandonedRead{"ERR The client has disconnected"};
+        // The user's other connections keep it slightly in debt, so a sliced command would miss each of its turns.
+        constexpr std::int64_t kDebtInTurnUs = 100'000;
         const Call& call = request.call();
-        if (session.share.is_shard_link || !session.share.of->must_wait(session, call)) return Verdict::pass;
+        if (session.share.is_shard_link) return Verdict::pass;
+        // Without the ceiling it would have blocked, and ended with its connection. Now it could pop a later element.
+        const bool may_block = call.command != nullptr && call.command->is(Flag::blocking) && !session.in_transaction();
+        if (may_block && session.share.ticket != 0 && server.clients.has_hung_up(session))
+            return request.refuse(kAbandonedRead);
+        if (!session.share.of->must_wait(session, call, server.precomputations.has_turn(session) ? kDebtInTurnUs : 0))
+            return Verdict::pass;
         const bool is_read = call.command != nullptr && call.command->is(Flag::readonly) && !session.in_transaction();
         if (session.is_unreachable && is_read) return request.refuse(kAbandonedRead);
         session.share.of->park(session);
@@ -429,6 +437,8 @@ struct MaxMemory {
         if (request.command().name() == "store|done") return Need::may;
         // Writes such as RENAME, HEXPIRE and XREADGROUP may exceed `maxmemory`, as in Redis, but not `memory-limit`.
         if (is_exhausted() && may_add_data(request.footprint, server.settings)) return Need::must;
+        if (may_unshape(server.keyspace, request.footprint))
+            return server.evictor.excess_bytes() > max_promotion_excess(server.settings) ? Need::must : Need::may;
         // Every write fills the buffers of the AOF and the replicas.
         if (server.memory_limit.delays_writers() && has(flags, Flag::write)) return Need::may;
         // Any write makes its values hot.
@@ -440,8 +450,12 @@ struct MaxMemory {
     }
 
     static Verdict check_script(auto& server, Request& request) {
-        const bool grows =
-            request.command().is(Flag::denyoom) || (request.is_out_of_memory && overfills_feed(server, request));
+        const auto unshapes_too_much = [&] {
+            return may_unshape(server.keyspace, request.footprint) &&
+                   server.evictor.excess_bytes() > max_promotion_excess(server.settings);
+        };
+        const bool grows = request.command().is(Flag::denyoom) ||
+                           (request.is_out_of_memory && (overfills_feed(server, request) || unshapes_too_much()));
         // After any first write, a script may add what it likes. So may one with `allow-oom`.
         const bool is_last_chance = request.is_out_of_memory && request.command().is(Flag::write) && is_exhausted();
         if (!is_last_chance && (!grows || request.script->allows_oom)) return Verdict::pass;

@@ -26,8 +26,8 @@ namespace {
 // Deleting this many keys takes about as long as a slice.
 constexpr std::size_t kMaxKeysFlushedAtOnce = 1024;
 constexpr std::int64_t kSweepRetryUs = 1000;
-// A readmitted request normally comes in the next iteration. If it is refused, it never does.
-constexpr int kMaxSweepIdleIterations = 16;
+// A readmitted request waits behind other clients, and for its user's ceiling. If it is refused, it never returns.
+constexpr std::int64_t kSweepKeptUs = 1'000'000;
 
 bool survives_flush(const Keyspace& keyspace, int db, Bytes key) {
     const Namespace* const space = keyspace.named_namespace(db, key);
@@ -95,6 +95,11 @@ Result<Ran> PartialFlushes::admit(Session& session, const Call& call) {
     if (session.deny_blocking || session.is_obeyed || session.in_transaction()) return Ran::done;
     const std::optional<FlushOptions> options = parse_flush(call.words);
     if (!options || options->is_forced || has_level(session) || !may_write()) return Ran::done;
+    std::erase_if(swept_, [this](const auto& one) {
+        const Session* const owner = server_.clients.find(one.first);
+        return owner == nullptr || owner->commands != one.second;
+    });
+    if (swept_.contains(session.id)) return Ran::done;  // invariant 3
     std::vector<int> large;
     for (int db = 0; db < server_.keyspace.count(); ++db) {
         if (db != session.db_index && !call.command->is(Flag::all_dbs)) continue;
@@ -113,7 +118,7 @@ Result<Ran> PartialFlushes::admit(Session& session, const Call& call) {
         if (job.sweep == nullptr) job.sweep = make_sweep(server_.keyspace.db(db));
         job.is_lazy = options->is_lazy.value_or(server_.settings.memory.lazy_user_flush);
         job.is_running = true;
-        job.idle_iterations = 0;
+        job.expires_us = kNeverUs;
     }
     set_enabled(true);
     waiting_.push_back(session.id);
@@ -168,7 +173,7 @@ void PartialFlushes::flush_partly(Context& cx, Database& db, bool lazily) {
     if (found == jobs_.end() || found->second.is_running) return make_sweep(db)->finish(lazily);
     Job& job = found->second;
     job.sweep->finish(lazily);
-    if (job.expected_requests != 0 && --job.expected_requests == 0) job.idle_iterations = kMaxSweepIdleIterations;
+    if (job.expected_requests != 0 && --job.expected_requests == 0) job.expires_us = 0;
 }
 
 // ---- Slices
@@ -178,8 +183,7 @@ void PartialFlushes::apply_settings() {
 }
 
 bool PartialFlushes::work() {
-    std::erase_if(jobs_, [](const auto& one) { return one.second.idle_iterations == kMaxSweepIdleIterations; });
-    for (auto& [db, job] : jobs_) job.idle_iterations += job.is_running ? 0 : 1;
+    std::erase_if(jobs_, [this](const auto& one) { return server_.clock.steady_us() >= one.second.expires_us; });
     if (jobs_.empty()) set_enabled(false);
     if (std::ranges::none_of(jobs_, [](const auto& one) { return one.second.is_running; })) return false;
     if (!may_write() || !std::ranges::all_of(jobs_, [this](const auto& one) { return may_sweep(one.first); })) {
@@ -188,9 +192,12 @@ bool PartialFlushes::work() {
     }
     if (server_.clock.steady_us() < next_slice_us_) return false;
     if (!run_slice()) return true;
+    std::erase_if(waiting_, [this](std::uint64_t id) { return server_.clients.find(id) == nullptr; });
+    for (const std::uint64_t id : waiting_) swept_[id] = server_.clients.find(id)->commands;
     for (auto& [db, job] : jobs_) {
         job.is_running = false;
         job.expected_requests = waiting_.size();
+        job.expires_us = waiting_.empty() ? 0 : server_.clock.steady_us() + kSweepKeptUs;
     }
     readmit_all();
     return true;
@@ -223,9 +230,9 @@ bool PartialFlushes::run_slice() {
 }
 
 std::int64_t PartialFlushes::next_work_us(std::int64_t now_us) const {
-    if (jobs_.empty()) return kNeverUs;
-    const bool is_running = std::ranges::all_of(jobs_, [](const auto& one) { return one.second.is_running; });
-    return is_running ? std::max(now_us, next_slice_us_) : now_us;
+    std::int64_t next_us = kNeverUs;
+    for (const auto& [db, job] : jobs_) next_us = std::min(next_us, job.is_running ? next_slice_us_ : job.expires_us);
+    return std::max(now_us, next_us);
 }
 
 void PartialFlushes::readmit_all() {

@@ -14,6 +14,7 @@
 // Invariants:
 //   1. A sweep deletes keys only for a request that has passed the admission checks, and only while the server may write.
 //   2. Each sweep is for the current namespaces.
+//   3. A request waits for at most one complete sweep. If it then takes too long to return, it runs at once.
 #pragma once
 
 #include <cstdint>
@@ -54,8 +55,8 @@ class PartialFlushes final : public Service, public Flusher {
     struct Job {
         std::unique_ptr<FlushSweep> sweep;
         bool is_lazy = false;
-        bool is_running = true;   // false: it only records writes, for the requests that were readmitted
-        int idle_iterations = 0;  // since then
+        bool is_running = true;  // false: it only records writes, for the requests that were readmitted
+        std::int64_t expires_us = kNeverUs;
         std::size_t expected_requests = 0;
     };
 
@@ -74,6 +75,8 @@ class PartialFlushes final : public Service, public Flusher {
     std::map<int, Job> jobs_;             // by database
     std::vector<std::string> kept_;       // kept_namespaces() of the jobs
     std::vector<std::uint64_t> waiting_;  // session ids
+    // Session::commands of those whose sweep has ended, by session id. It changes when their request has run.
+    std::map<std::uint64_t, std::uint64_t> swept_;
     std::int64_t next_slice_us_ = 0;
 };
 

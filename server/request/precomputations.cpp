@@ -133,7 +133,7 @@ Result<Ran> Precomputations::admit(Session& session, const Call& call) {
         client_.has_lane = true;
     } else {
         lane.enqueue(
-            session.id, [this, id = session.id] { invite(id); }, call.command->is(Flag::write));
+            session, [this, id = session.id] { invite(id); }, call.command->is(Flag::write));
     }
     server_.waiters.defer(session, WaitReason::precomputation);
     return Ran::parked;
@@ -146,6 +146,7 @@ void Precomputations::invite(std::uint64_t session_id) {
     clear(client_);
     client_.session = session;
     client_.session_id = session_id;
+    client_.invited_us = server_.clock.steady_us();
     server_.sliced_replies.use_value_lane().take();
     client_.has_lane = true;
     server_.waiters.readmit(session_id);
@@ -227,12 +228,20 @@ void Precomputations::advance(Slot& slot, std::int64_t slice_us) {
     if (slot.job && slot.job->state() == PrecomputationJob::State::spoiled) return clear(slot);
     if (slot.expires_us == kNeverUs) {
         if (++slot.idle_iterations < kMaxIdleIterations) return;
-        if (!slot.job) return clear(slot);
+        if (!slot.job) return is_on_its_way(slot) ? void() : clear(slot);
         release_lane(slot);
         slot.expires_us = server_.clock.steady_us() + kResultKeptUs;
     } else if (server_.clock.steady_us() >= slot.expires_us) {
         clear(slot);
     }
+}
+
+// On a busy server, an invited request waits behind other clients for many iterations, and would miss every turn.
+bool Precomputations::is_on_its_way(const Slot& slot) const {
+    constexpr std::int64_t kMaxQueuedUs = 250'000;
+    const Session* const session = server_.clients.find(slot.session_id);
+    return session != nullptr && ClientSet::is_queued(*session) &&
+           server_.clock.steady_us() < slot.invited_us + kMaxQueuedUs;
 }
 
 void Precomputations::resume_request(Slot& slot) {

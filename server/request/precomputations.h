@@ -50,6 +50,8 @@ class Precomputations final : public PrecomputedResults {
     // For the next command of the replication stream. ReadViewState::releases grows when it should ask again.
     [[nodiscard]] bool must_stream_wait(Session& primary, const Call& call, int db, bool is_in_transaction);
 
+    // Whether the lane, or a result, is waiting for the session's request.
+    [[nodiscard]] bool has_turn(const Session& session) const { return client_.belongs_to(session); }
     // Before the session's request asks for keys, which its own job must not delay.
     void note_request(const Session& session);
     [[nodiscard]] std::shared_ptr<Precomputation> take(Context& cx) override;
@@ -78,6 +80,7 @@ class Precomputations final : public PrecomputedResults {
         bool has_lane = false;
         bool is_awaited = false;  // the request waits for this job
         int idle_iterations = 0;  // since the request could have come
+        std::int64_t invited_us = 0;
         std::int64_t expires_us = kNeverUs;
 
         [[nodiscard]] bool belongs_to(const Session& other) const {
@@ -97,6 +100,7 @@ class Precomputations final : public PrecomputedResults {
     void run_slices();
     [[nodiscard]] std::int64_t load_us() const;
     void advance(Slot& slot, std::int64_t slice_us);
+    [[nodiscard]] bool is_on_its_way(const Slot& slot) const;
     void resume_request(Slot& slot);
     void release_lane(Slot& slot);
     void clear(Slot& slot);

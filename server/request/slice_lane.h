@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 //
-// SliceLane: lets sliced commands run one at a time, in the order of their arrival. A command that continues on a worker
-// is detached: it still holds its pin, but the next one may start.
+// SliceLane: lets sliced commands run one at a time. Users take turns according to their weights, and the commands of one
+// user run in the order of their arrival. A command that continues on a worker is detached: it still holds its pin, but
+// the next one may start.
 //
 // Invariant: if a writer has waited for a command, the next one does not start until that writer has had its turn.
 #pragma once
@@ -13,7 +14,9 @@
 #include <functional>
 #include <utility>
 
+#include "server/core/shares.h"
 #include "server/core/stream_share.h"
+#include "server/session/session.h"
 
 namespace keel {
 
@@ -59,8 +62,14 @@ class SliceLane {
     }
 
     // `turn` may take the lane. That of a write waits for the detached commands, whose pins could make it miss every turn.
-    void enqueue(std::uint64_t session_id, std::function<void()> turn, bool is_write = false) {
-        queue_.push_back({session_id, std::move(turn), is_write});
+    void enqueue(const Session& session, std::function<void()> turn, bool is_write = false) {
+        constexpr std::uint64_t kRoundsPerTurn = 10'000;
+        const Share* const user = session.share.of;
+        const auto last = std::ranges::find(queue_.rbegin(), queue_.rend(), user, &Turn::user);
+        const std::uint64_t weight = user != nullptr ? user->limit().weight : UserLimit::kDefaultWeight;
+        const std::uint64_t round = (last != queue_.rend() ? last->round : round_) + kRoundsPerTurn / weight;
+        queue_.insert(std::ranges::upper_bound(queue_, round, {}, &Turn::round),
+                      {session.id, std::move(turn), is_write, user, round});
     }
     // Returns how many turns the session had queued.
     std::size_t cancel(std::uint64_t session_id) {
@@ -75,6 +84,7 @@ class SliceLane {
         if (idle_iterations_ == 0) measured_at_us_ = waited_us_ = paused_us_ = min_pause_us_ = 0;
         if (idle_iterations_ > 0 || is_taken_ || queue_.empty() || is_draining()) return;
         const std::function<void()> turn = std::move(queue_.front().start);
+        round_ = queue_.front().round;
         queue_.pop_front();
         turn();
     }
@@ -86,6 +96,8 @@ class SliceLane {
         std::uint64_t session_id;
         std::function<void()> start;
         bool is_write;
+        const Share* user;    // only compared
+        std::uint64_t round;  // the queue is sorted by it
     };
 
     // Whether a writer waits for the commands that have started.
@@ -103,6 +115,7 @@ class SliceLane {
     std::int64_t paused_us_ = 0;
     std::int64_t min_pause_us_ = 0;
     std::deque<Turn> queue_;
+    std::uint64_t round_ = 0;        // of the last turn that has started
     std::int64_t pause_credit_ = 0;  // in iterations
     int idle_iterations_ = 0;
     int detached_ = 0;

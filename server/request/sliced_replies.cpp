@@ -118,7 +118,7 @@ void SlicedReplies::suspend(Context& cx, Job& job) {
 }
 
 void SlicedReplies::enqueue(Lane& lane, const std::shared_ptr<Job>& job) {
-    lane.turns.enqueue(job->session.id, [this, &lane, job] { start(lane, job); });
+    lane.turns.enqueue(job->session, [this, &lane, job] { start(lane, job); });
 }
 
 void SlicedReplies::wake(std::uint64_t session_id) {

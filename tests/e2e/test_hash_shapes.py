@@ -9,7 +9,7 @@ import metrics_port
 import peers
 from clusters import cluster, id_of, order, slot_of
 from group import primary, replica_of
-from keel import keel_only, wait_for
+from keel import Error, info_of, keel_only, wait_for
 from model_store import BEHIND, start_store
 from site_harness import PREFIX, form_group, pairs
 from slicing import finish_snapshot, stat
@@ -268,3 +268,20 @@ def test_peers_load_the_snapshot(start, peer):
         for key, words in read(c, objects()).items():
             assert sorted(words) == sorted(objects()[key])
         assert [c("OBJECT", "ENCODING", key) for key in ("user:198", "user:199")] == [b"listpack", b"hashtable"]
+
+
+@pytest.mark.parametrize("limit", [{"maxmemory": "8mb"}, {"namespace": "objects h: maxmemory 4mb policy noeviction"}],
+                         ids=["server", "namespace"])
+@pytest.mark.parametrize("command", ["HEXPIRE", "HGETEX", "HDEL"])
+def test_hashes_that_lose_their_shape_stay_near_the_limit(start, limit, command):
+    names = ["customer_profile_attribute_%02d" % i for i in range(30)]
+    fields = [word for name in names for word in (name, 1)]
+    rng = random.Random(1)
+    options = {"HEXPIRE": [9999, "FIELDS", 4], "HGETEX": ["EX", 9999, "FIELDS", 4], "HDEL": []}[command]
+    with start(limit).client() as c:
+        count = 0
+        while not isinstance(c.pipeline(["HSET", "h:%d" % i, *fields] for i in range(count, count + 1000))[-1], Error):
+            count += 1000
+        replies = c.pipeline([command, "h:%d" % i, *options, *rng.sample(names, 4)] for i in range(count))
+        assert not isinstance(replies[0], Error) and replies[-1].code == "OOM"
+        assert int(info_of(c, "memory")["used_memory_dataset"]) < 14 << 20 and c("DEL", "h:%d" % (count - 1)) == 1

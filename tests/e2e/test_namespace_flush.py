@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """FLUSHDB and FLUSHALL beside a namespace with `flush no`."""
+import contextlib
 import random
 import signal
 
@@ -16,6 +17,7 @@ from levels import AOF, call, code, single_voter, voter_group
 from model_store import BEHIND, marker, start_store
 from namespaces import check, start_with, usage
 from played_connector import PlayedConnector, store_line
+from resp import encode
 from slicing import FORKLESS, HOLD_US, at_once, finish_snapshot, load_into, set_delay, wait_for_blocked
 from test_consistency_group import unconfirmed
 from test_store_write_behind import change
@@ -160,6 +162,17 @@ def test_a_flush_ends_although_its_client_has_gone(start):
         set_delay(c, 0)
         wait_for(lambda: c("DBSIZE") == ORDERS)
         assert_only_orders(c)
+
+
+def test_a_flush_ends_although_its_user_is_throttled(start):
+    server = start({"namespace": KEPT, "user": "app on >secret ~* +@all", "user-limit": "app requests 100"})
+    with server.client() as c, server.client() as flusher, contextlib.ExitStack() as stack:
+        put(c, "order:", 5000)
+        others = [stack.enter_context(server.client()) for _ in range(10)]
+        assert all(client("AUTH", "app", "secret") == "OK" for client in (flusher, *others))
+        for other in others:
+            other.socket.sendall(encode("PING") * 5000)
+        assert flusher("FLUSHDB") == "OK" and c("DBSIZE") == 5000
 
 
 def test_a_flush_in_progress_follows_the_settings(start):

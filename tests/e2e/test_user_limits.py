@@ -16,6 +16,7 @@ from group import QUICK, linked, together
 from keel import config_get, free_port, info_of, keel_only, plain_only, stopped, tls_client, wait_for
 from levels import AOF, single_voter
 from resp import Client, Error, encode
+from slicing import HOLD_US, set_delay
 
 pytestmark = keel_only
 
@@ -178,6 +179,34 @@ def test_throttled_clients_that_have_gone_do_not_fill_maxclients(start, threads)
     assert [login(server, "other")("PING") for _ in range(4)] == ["PONG"] * 4
     with server.client() as refused:
         assert refused.read() == TOO_MANY
+
+
+def test_a_blocking_command_of_a_client_that_has_gone_pops_nothing(start):
+    server = start(USERS)
+    with server.client() as c:
+        app = login(server)
+        block_user(c, app)
+        app.send("BRPOP", "jobs", 0)
+        wait_until_throttled(c)
+        app.close()
+        server.wait_until_idle()
+        assert c("LPUSH", "jobs", "job") == 1 and c("CONFIG", "SET", "user-limit", "app requests 1000") == "OK"
+        wait_for(lambda: usage(c)["connections"] == 0)
+        assert c("LLEN", "jobs") == 1
+
+
+def test_users_take_turns_with_their_sliced_commands(start):
+    server = start(USERS)
+    with server.client() as c:
+        c("EVAL", "for i = 1, 20000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        set_delay(c, HOLD_US)
+        clients = [*(login(server) for _ in range(20)), login(server, "other")]
+        for client in clients:
+            client.socket.sendall(encode("SUNIONSTORE", "copy", "big") + encode("INCR", "finished"))
+            server.wait_until_idle()
+        set_delay(c, 0)
+        places = [(client.read(), client.read())[1] for client in clients]
+        assert places[-1] <= 4
 
 
 def test_logins_do_not_use_up_the_requests_of_a_user(start):
