@@ -22,6 +22,9 @@ struct FakeParts {
     [[nodiscard]] static std::optional<Error> redirect_for(const Session& /*session*/) { return std::nullopt; }
     [[nodiscard]] static bool is_offset_frozen() { return false; }
     [[nodiscard]] bool active() const { return is_on; }
+    // ClientSet, Precomputations
+    [[nodiscard]] static bool has_hung_up(const Session& /*session*/) { return false; }
+    [[nodiscard]] static bool has_turn(const Session& /*session*/) { return false; }
     // Snapshots, AppendLog, AuditLog, Migrations, WriteGate
     [[nodiscard]] bool refuses_writes() const { return is_on; }
     [[nodiscard]] static const Error* refusal() { return nullptr; }
@@ -93,7 +96,7 @@ struct FakeServer {
     bool loads_keys = false;
     FakeParts replicator, failover, loading, snapshots, append_log, audit, migrations, write_gate, waiters;
     FakeParts evictor, memory_limit, compaction, reclaimer, dispatcher, consistency, key_gate, namespace_levels;
-    FakeParts precomputations, stream;
+    FakeParts clients, precomputations, stream;
     FakeParts* namespace_limits = nullptr;
     bool shares_keys = false;
     FakeParts* sites = nullptr;
