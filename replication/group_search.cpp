@@ -60,6 +60,8 @@ PeerState GroupSearch::own_state() const {
                     .list_digest = table().digest(),
                     .has_data = host_.holds_data(),
                     .sentinel_port = settings_.replication.sentinel_port};
+    if (const Replication& own = settings_.replication; !own.announce_ip.empty())
+        state.announced = Address{own.announce_ip, own.announce_port != 0 ? own.announce_port : host_.listening_port()};
     if (const auto place = node_.place(0)) state.history = place->history;
     if (node_.follows() && node_.link().up()) state.primary = node_.link().primary();
     return state;
@@ -78,7 +80,8 @@ void GroupSearch::on_answer(const Address& peer, Bytes line) {
     PeerState state = PeerState::parse(line, clock_.steady_us());
     // The voter list may be older than the setting, as after all addresses have changed.
     const Voter* const voter = state.id == voters.record().id ? nullptr : voters.record().voters.find(state.id);
-    if (voter != nullptr && voter->address != peer && node_.follows() && !node_.link().up())
+    const bool is_listed = std::ranges::contains(table().entries(), peer, &PeerTable::Entry::address);
+    if (voter != nullptr && is_listed && voter->address != peer && node_.follows() && !node_.link().up())
         voters.note_address(state.id, peer);
     voters.peers().on_answer(peer, std::move(state));
     find_own_entry();
@@ -111,6 +114,9 @@ void GroupSearch::ask_peers() {
     const std::int64_t now_us = clock_.steady_us();
     if (now_us - asked_us_ < (is_searching() ? 200'000 : 1'000'000) && asked_us_ != 0) return;
     asked_us_ = now_us;
+    const PeerTable::Entry* const former = table().former();
+    if (former != nullptr && !std::ranges::contains(table().entries(), former->address, &PeerTable::Entry::address))
+        host_.ask_peer(former->address, format_peer_question(now_us));
     for (const PeerTable::Entry& entry : table().entries()) {
         constexpr std::int64_t kRefusalDelayUs = 1'000'000;  // each refused login is in the peer's ACL LOG
         const bool has_refused = entry.last && entry.last->role == Role::refusing;
@@ -283,13 +289,16 @@ std::string GroupSearch::obstacle() const {
                            entry_text(twin->address));
     }
     if (table().excludes_self()) return "the list does not include this server";
-    const bool has_primary = !node_.follows() || node_.link().up();
-    if (table().doubt() != PeerTable::Doubt::none && !has_primary) {
+    if (table().identity() == PeerTable::Identity::copy)
+        return "another server with the same voter file was at this voter's former address, so this one stays out of "
+               "the "
+               "group. If its directory is a copy, stop it and delete that file. Otherwise restart it";
+    const bool is_unknown = table().identity() == PeerTable::Identity::unknown;
+    if (is_unknown || (table().is_detached() && table().entries().size() == 1)) {
         return fmt::format(
             "{}, so this server does not contact the voters in its voter file. If its directory is a copy, stop it and "
             "delete that file",
-            table().doubt() == PeerTable::Doubt::group ? "the list has none of its former addresses"
-                                                       : "its former entry does not lead to this server");
+            is_unknown ? "no entry leads to this server" : "the list has no other server");
     }
     if (is_searching() && !find_formed_group() && !find_forming_group()) {
         const Result<Address> founder = find_founder();

@@ -37,6 +37,7 @@ void read_peer_field(PeerState& state, Bytes name, Bytes value) {
     if (name == "list" && read_hex(value, number)) state.list_digest = number;
     if (name == "data") state.has_data = value != "0";
     if (name == "primary") state.primary = read_address(value);
+    if (name == "announced") state.announced = read_address(value);
     if (name == "history" && read_hex(take_word(value, ','), number)) state.history = History::parse(value, number);
     if (name == "sentinel" && read_hex(value, number) && number <= UINT16_MAX)
         state.sentinel_port = static_cast<std::int32_t>(number);
@@ -55,6 +56,7 @@ std::string PeerState::text() const {
                                   asked_us, id, run, kPeerRoles.at(static_cast<std::size_t>(role)), epoch, list_digest,
                                   has_data ? 1 : 0, sentinel_port);
     if (history) out += fmt::format(" history:{:x},{}", history->offset(), history->text());
+    if (announced) out += fmt::format(" announced:{},{}", announced->port, announced->host);
     if (primary) out += fmt::format(" primary:{},{}", primary->port, primary->host);
     return out;
 }
@@ -82,7 +84,11 @@ PeerState PeerState::parse(Bytes line, std::int64_t now_us) {
 bool PeerTable::is_configured() const { return !settings_.peers.empty(); }
 
 void PeerTable::update(std::int32_t port) {
-    if (!is_configured() || !record_.voters.any()) doubt_ = Doubt::none;
+    if (!record_.voters.any()) begin();
+    if (!is_configured()) {
+        unconfirmed_.clear();
+        if (identity_ == Identity::unknown) identity_ = Identity::original;
+    }
     if (!is_configured() && settings_.sentinel_port == 0 && entries_.empty()) return;
     std::vector<Entry> entries;
     std::string text;
@@ -103,46 +109,58 @@ void PeerTable::update(std::int32_t port) {
     entries_ = std::move(entries);
     digest_ = is_configured() ? XXH64(text.data(), text.size(), 0) : 0;
     own_ = is_configured() ? find_own_entry(port) : std::nullopt;
-    resolve_doubt(port);
+    for (const Entry& entry : entries_) note_member(entry.address);
+    if (identity_ == Identity::unknown) identity_ = judge_identity(port);
 }
 
 void PeerTable::begin() {
-    loaded_ = record_.voters.all;
+    loaded_.clear();
+    unconfirmed_.clear();
+    former_.reset();
+    identity_ = Identity::original;
     begun_us_ = clock_.steady_us();
-    const bool has_others = std::ranges::any_of(loaded_, [this](const Voter& voter) { return voter.id != record_.id; });
-    const Doubt first = record_.voters.find(record_.id) != nullptr ? Doubt::identity : Doubt::group;
-    doubt_ = is_configured() && has_others ? first : Doubt::none;
+    if (!is_configured()) return;
+    for (const Voter& voter : record_.voters.all) {
+        if (voter.id != record_.id) loaded_.push_back(voter.address);
+    }
+    unconfirmed_ = loaded_;
+    const Voter* const own = record_.voters.find(record_.id);
+    if (own == nullptr || loaded_.empty()) return;
+    former_ = Entry{own->address};
+    identity_ = Identity::unknown;
 }
 
-bool PeerTable::is_original(std::int32_t port) const {
+// Where the answers cannot decide, as with a wrong `masterauth`, it counts as the original.
+PeerTable::Identity PeerTable::judge_identity(std::int32_t port) const {
+    using Role = PeerState::Role;
+    constexpr std::int64_t kFormerPatienceUs = 1'000'000;
+    const std::int64_t waited_us = clock_.steady_us() - begun_us_;
     const auto leads_here = [this](const Entry& entry) { return entry.last && is_self(*entry.last); };
-    const auto own = std::ranges::find(loaded_, record_.id, &Voter::id);
-    const Entry* const old = own != loaded_.end() ? at(own->address) : nullptr;
-    if (old != nullptr && leads_here(*old)) return true;
-    if (find_twin() != nullptr) return false;
+    const auto refuses = [](const Entry& entry) { return entry.last && entry.last->role == Role::refusing; };
+    const auto is_listed = [this](const Address& address) { return at(address) != nullptr; };
+    if (leads_here(*former_)) return Identity::original;
+    // Rule 2 keeps a group on copies away from the twins at the former addresses.
+    const bool is_new_group = !is_listed(former_->address) && std::ranges::none_of(loaded_, is_listed);
+    if (!is_new_group && former_->last && former_->last->id == record_.id) return Identity::copy;
+    if (find_twin() != nullptr) return Identity::unknown;
+    if (!is_new_group && !former_->last && waited_us < kFormerPatienceUs) return Identity::unknown;
+    if (std::ranges::any_of(entries_, leads_here) || std::ranges::any_of(entries_, refuses)) return Identity::original;
     // Its own name may not resolve yet.
     const Address announced{settings_.announce_ip, settings_.announce_port != 0 ? settings_.announce_port : port};
-    const bool is_announced = at(announced) != nullptr && clock_.steady_us() - begun_us_ >= kPeerAnswerLifeUs;
-    if (old == nullptr) return is_announced || std::ranges::any_of(entries_, leads_here);
-    if (old->address == announced) return is_announced;
-    // The original may only be down, unless another voter has taken its address.
-    return old->last && !old->last->id.empty() && old->last->id != record_.id &&
-           std::ranges::any_of(entries_, leads_here);
+    return is_listed(announced) && waited_us >= kPeerAnswerLifeUs ? Identity::original : Identity::unknown;
 }
 
-void PeerTable::resolve_doubt(std::int32_t port) {
-    if (doubt_ == Doubt::identity && is_original(port)) doubt_ = Doubt::group;
-    const auto is_listed = [this](const Voter& voter) { return at(voter.address) != nullptr; };
-    if (doubt_ == Doubt::group && std::ranges::any_of(loaded_, is_listed)) doubt_ = Doubt::none;
+void PeerTable::note_request(const Address& voter) {
+    if (identity_ == Identity::unknown && find_twin() == nullptr && std::ranges::contains(loaded_, voter))
+        identity_ = Identity::original;
 }
 
-void PeerTable::note_contact(const Address& voter) {
-    if (std::ranges::contains(loaded_, voter, &Voter::address)) doubt_ = Doubt::none;
-}
+void PeerTable::note_member(const Address& address) { std::erase(unconfirmed_, address); }
+
+bool PeerTable::is_detached() const { return !loaded_.empty() && unconfirmed_.size() == loaded_.size(); }
 
 bool PeerTable::may_contact(const Address& address) const {
-    return doubt_ == Doubt::none ||
-           (doubt_ == Doubt::group && !std::ranges::contains(loaded_, address, &Voter::address));
+    return identity_ == Identity::original && !std::ranges::contains(unconfirmed_, address);
 }
 
 // An outdated DNS record can lead any entry to this server for a while, so the settings and the known entry come first.
@@ -165,9 +183,13 @@ std::optional<Address> PeerTable::find_own_entry(std::int32_t port) const {
 }
 
 void PeerTable::on_answer(const Address& peer, PeerState state) {
+    if (former_ && former_->address == peer) former_->last = state;
     const auto entry = std::ranges::find(entries_, peer, &Entry::address);
-    if (entry != entries_.end() && (!entry->last || entry->last->asked_us <= state.asked_us))
-        entry->last = std::move(state);
+    if (entry == entries_.end()) return;
+    if (state.primary) note_member(*state.primary);
+    if (state.announced) note_member(*state.announced);
+    if (state.role == PeerState::Role::older_release) unconfirmed_.clear();  // it cannot say which voter it is
+    if (!entry->last || entry->last->asked_us <= state.asked_us) entry->last = std::move(state);
 }
 
 const PeerTable::Entry* PeerTable::at(const Address& address) const {

@@ -8,13 +8,11 @@
 // Without that setting, it asks the voters instead if it has a discovery port.
 //
 // A server that starts on a copy of a voter's directory would vote in that voter's name, and so could form a second
-// majority. After a start, a voter therefore uses the addresses in its voter file only on evidence that it is the original:
+// majority. Two rules prevent that:
 //
-//     Doubt::identity ── an entry leads to itself, and no twin is at its old address ──> Doubt::group
-//     Doubt::group    ── the setting has one of those addresses ───────────────────────> Doubt::none
-//     either          ── a voter contacts it from one of those addresses ──────────────> Doubt::none
-//
-// With Doubt::group, it still contacts other addresses, so a group whose addresses have all changed finds itself.
+//   1. After a start, a voter contacts nobody until it has reason to take itself for the original (judge_identity()).
+//   2. It contacts an address of its voter file that the setting lacks only after a sign that this address belongs to the
+//      listed group. So a group on copied directories never reaches the original one.
 //
 // Not here: what a server without a group does with the answers (group_search.h).
 #pragma once
@@ -55,8 +53,9 @@ struct PeerState {
     std::uint64_t epoch = 0;
     std::uint64_t list_digest = 0;  // of its `consistency-peers`
     bool has_data = false;
-    std::optional<History> history{};  // none: its data has no position
-    std::optional<Address> primary{};  // while its link is up
+    std::optional<History> history{};    // none: its data has no position
+    std::optional<Address> primary{};    // while its link is up
+    std::optional<Address> announced{};  // by `replica-announce-ip`
     std::int32_t sentinel_port = 0;
     std::string error{};  // for Role::refusing
 
@@ -83,12 +82,20 @@ class PeerTable {
     void update(std::int32_t port);
     void on_answer(const Address& peer, PeerState state);
 
-    enum class Doubt : std::uint8_t { none, group, identity };
+    enum class Identity : std::uint8_t { original, unknown, copy };
     // The record has just been loaded.
     void begin();
-    // A voter is at this address, and takes this server for a member.
-    void note_contact(const Address& voter);
-    [[nodiscard]] Doubt doubt() const { return doubt_; }
+    [[nodiscard]] Identity identity() const { return identity_; }
+    // Its address in the voter file, while that has to be asked too.
+    [[nodiscard]] const Entry* former() const {
+        return identity_ == Identity::unknown && former_ ? &*former_ : nullptr;
+    }
+    // A voter has sent a request that was meant for this server.
+    void note_request(const Address& voter);
+    // A server of the listed group is at this address.
+    void note_member(const Address& address);
+    // Whether rule 2 leaves it none of the other voters.
+    [[nodiscard]] bool is_detached() const;
     // For anything but the question above.
     [[nodiscard]] bool may_contact(const Address& address) const;
 
@@ -114,8 +121,7 @@ class PeerTable {
   private:
     [[nodiscard]] std::optional<Address> find_own_entry(std::int32_t port) const;
     [[nodiscard]] bool is_self(const PeerState& state) const { return state.id == record_.id && state.run == run_; }
-    [[nodiscard]] bool is_original(std::int32_t port) const;
-    void resolve_doubt(std::int32_t port);
+    [[nodiscard]] Identity judge_identity(std::int32_t port) const;
     [[nodiscard]] const Entry* at(const Address& address) const;
 
     const Replication& settings_;
@@ -125,8 +131,10 @@ class PeerTable {
     std::vector<Entry> entries_;
     std::optional<Address> own_;
     std::uint64_t digest_ = 0;
-    Doubt doubt_ = Doubt::none;
-    std::vector<Voter> loaded_;  // from the voter file
+    Identity identity_ = Identity::original;
+    std::optional<Entry> former_;
+    std::vector<Address> loaded_;       // of the other voters in the voter file
+    std::vector<Address> unconfirmed_;  // of those, by rule 2
     std::int64_t begun_us_ = 0;
 };
 

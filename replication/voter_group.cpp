@@ -184,6 +184,7 @@ void VoterGroup::on_status(const GroupStatus& status) {
 
 void VoterGroup::note_address(const std::string& voter, const Address& address) {
     if (record_.voters.find(voter) == nullptr) return;
+    peers_.note_member(address);
     seen_at_[voter] = address;
     // The candidate that has this server's vote may know only an old address of that voter, and would continue without its
     // vote. A pre-vote in the voter's name changes nothing but the address.
@@ -221,7 +222,7 @@ void VoterGroup::on_request(const std::optional<VoterRequest>& request, Bytes fr
     if (own.any() && request->voters.group != own.group) return reply({AnswerCode::wrong_group});
     Address sender = request->sender.address;
     if (sender.host.empty()) sender.host = from;
-    peers_.note_contact(sender);
+    peers_.note_request(sender);
     note_address(request->sender.id, sender);
     switch (request->kind) {
         case Kind::vote: return handle_vote_request(*request, sender, reply);
@@ -383,7 +384,7 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     probes_.on_answer(voter, answer);
     // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
     const auto* const primary = std::get_if<KnownPrimary>(&answer);
-    if (primary != nullptr && primary->address) peers_.note_contact(*primary->address);
+    if (primary != nullptr && primary->address) peers_.note_member(*primary->address);
     if (primary != nullptr && primary->id != voter && primary->epoch == record_.epoch && primary->address &&
         node_.replicates_from(*primary->address) && rules_.ignores_lone_primary)
         return;

@@ -225,7 +225,7 @@ def test_a_copied_voter_file_is_named_with_both_addresses(start):
 
 
 @pytest.mark.parametrize("original", [0, 1], ids=["primary", "replica"])
-@pytest.mark.parametrize("listed", ["itself", "the group", "a dead voter"])
+@pytest.mark.parametrize("listed", ["itself", "the group", "a dead voter", "itself for the original"])
 def test_a_server_on_a_copied_directory_stays_out_of_the_group(start, tmp_path, original, listed):
     servers = peer_group(start)
     assert call(servers[0], "CONSISTENCY", "QUORUM", "SET", "k", 1) == "OK"
@@ -237,9 +237,11 @@ def test_a_server_on_a_copied_directory_stays_out_of_the_group(start, tmp_path, 
     if listed == "a dead voter":
         port = servers[2].port
         crash(servers.pop())
+    if listed == "itself for the original":
+        ports[original] = port
     connections = [server.info("stats")["sync_full"] for server in servers]
     copy = start_peer(start, port, [port] if listed == "itself" else ports, {"dir": tmp_path}, ready=False)
-    copy.wait_log("If its directory is a copy" if listed == "itself" else "has the same voter file")
+    copy.wait_log("If its directory is a copy" if listed.startswith("itself") else "has the same voter file")
     assert copy.info("replication").get("master_link_status") != "up" and "Connecting to MASTER" not in copy.log()
     assert call(servers[0], "CONSISTENCY", "QUORUM", "INCR", "k") == 2
     assert [server.info("stats")["sync_full"] for server in servers] == connections
@@ -250,6 +252,39 @@ def test_a_server_on_a_copied_directory_stays_out_of_the_group(start, tmp_path, 
         crash(server)
     time.sleep(6)  # several election timeouts
     assert [call(server, "SET", "k", 3) == "OK" for server in (copy, servers[2])] == [False, False]
+
+
+def test_a_group_on_two_copied_directories_never_contacts_the_third_original(start, tmp_path):
+    servers, ports = peer_group(start), [free_port() for _ in range(3)]
+    copies = []
+    for server, port in zip(servers[:2], ports):
+        assert call(server, "SAVE") == "OK"
+        (directory := tmp_path / str(port)).mkdir()
+        for name in "dump.rdb", "dump.rdb.voter":
+            shutil.copy(server.file(name), directory)
+        copies.append(start_peer(start, port, ports, {"dir": directory}, ready=False))
+    for value in range(2):
+        writable = wait_for(lambda: next((copy for copy in copies if accepts(copy, value)), None), 40)
+        assert call(writable, "SAVE") == "OK"
+        crash(writable)
+        writable.start(ready=False)
+    wait_for(lambda: any(accepts(copy, 2) for copy in copies), 40)
+    assert primary_of(servers) is servers[0] and [call(server, "EXISTS", "staging") for server in servers] == [0] * 3
+
+
+def accepts(server, value):
+    with contextlib.suppress(OSError):
+        return call(server, "CONSISTENCY", "QUORUM", "SET", "staging", value) == "OK"
+
+
+def test_a_restarted_primary_reaches_voters_that_announce_other_addresses(start):
+    ports = [free_port() for _ in range(3)]
+    servers = [start_peer(start, port, ports, {"replica-announce-ip": "127.0.0.2", "bind": "127.0.0.1 127.0.0.2"}) for port in ports]
+    primary = primary_of(servers)
+    crash(primary)
+    primary.start(ready=False)
+    wait_for(lambda: accepts(primary, 1) or any(accepts(server, 1) for server in servers), 40)
+    primary_of(servers)
 
 
 def test_a_changed_password_without_masterauth_ends_the_readiness(start):

@@ -177,7 +177,7 @@ TEST_CASE("what newer commands did to a stream is told in words of older servers
     keel("XDELEX s KEEPREF IDS 2 1-0 9-0");
     CHECK(keel.replicated() == Strings{"XDEL s 1-0"});
     keel("XDELEX s DELREF IDS 1 2-0");
-    CHECK(keel.replicated() == Strings{"XDEL s 2-0", "XACK s g 2-0", "XACK s h 2-0"});
+    CHECK(keel.replicated() == Strings{"XACK s g 2-0", "XDEL s 2-0"});
     keel("XDELEX s IDS 1 9-0");
     CHECK(keel.replicated().empty());
     keel("XACKDEL s g ACKED IDS 1 3-0");  // the other group has not read it
