@@ -13,6 +13,7 @@
 #include "datatypes/keyspace/namespaces.h"
 #include "datatypes/search/index/catalog.h"
 #include "protocol/base/log.h"
+#include "protocol/base/mapped_count.h"
 #include "protocol/base/memory_cgroup.h"
 #include "protocol/base/number.h"
 #include "protocol/base/overflow_file.h"
@@ -276,10 +277,12 @@ void MemoryAccounts::cron() {
 MemoryGuard::Holders MemoryAccounts::holders() const {
     const PoolUse use = named_pool_use();
     const std::uint64_t hole_bytes = excess_over(sample_.anonymous_bytes + overflow::figures().bytes, used_memory());
+    // The replies of shards belong to queries, which soon end or fail. Their clients are charged too late to explain them.
+    const std::uint64_t query_bytes = use.long_reads + mapped_bytes();
     return {.client_bytes = use.client_buffers + socket_bytes_,
             .replica_bytes = server_.replicator.node().replicas().held_bytes(),
-            .draining_bytes = std::min(use.aof, server_.append_log.memory_bytes(/*only_draining=*/true)) +
-                              use.long_reads + child_.own_bytes + (server_.tier ? server_.tier->awaited_bytes() : 0),
+            .draining_bytes = std::min(use.aof, server_.append_log.memory_bytes(/*only_draining=*/true)) + query_bytes +
+                              child_.own_bytes + (server_.tier ? server_.tier->awaited_bytes() : 0),
             .hole_bytes = server_.compaction.running() ? hole_bytes : 0,
             .freeing_bytes = server_.keyspace.bytes_being_freed()};
 }

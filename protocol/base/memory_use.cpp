@@ -16,6 +16,7 @@
 #include <limits>
 #include <mutex>
 
+#include "protocol/base/mapped_count.h"
 #include "protocol/base/overflow_file.h"
 #include "protocol/base/sparse_memory.h"
 
@@ -64,7 +65,7 @@ constexpr std::size_t kMostThreads = 384;  // 256 for input and output, 64 query
 std::mutex g_registering;  // guards who has which place
 std::array<ThreadCounters, kMostThreads> g_threads;
 std::atomic<std::size_t> g_places{0};          // that were ever taken
-std::atomic<std::int64_t> g_held_by_ended{0};  // allocated less freed by threads that have ended
+std::atomic<std::int64_t> g_held_by_ended{0};  // allocated less freed by threads that have ended, plus mapped bytes
 
 // The place of the thread that has this counter; null: a free one. Null if there is none.
 ThreadCounters* place_of(const std::uint64_t* allocated) {
@@ -113,6 +114,19 @@ void unregister_thread_memory() {
     if (place == nullptr) return;
     g_held_by_ended.fetch_add(place->held(allocated), std::memory_order_relaxed);
     place->allocated.store(nullptr, std::memory_order_release);
+#endif
+}
+
+namespace {
+std::atomic<std::int64_t> g_mapped_bytes{0};
+}  // namespace
+
+std::uint64_t mapped_bytes() noexcept { return static_cast<std::uint64_t>(g_mapped_bytes.load()); }
+
+void count_mapped_bytes(std::int64_t bytes) noexcept {
+    g_mapped_bytes += bytes;
+#if defined(KEEL_JEMALLOC)
+    g_held_by_ended.fetch_add(bytes, std::memory_order_relaxed);
 #endif
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "datatypes/keyspace/lazy_free.h"
+#include "protocol/base/mapped_count.h"
 
 namespace keel {
 
@@ -18,14 +19,15 @@ constexpr std::size_t kMinMappingBytes = std::size_t{1} << 20;
 
 ReplyBuffer::~ReplyBuffer() {
     if (mapping_ == nullptr) return;
-    const auto release = [at = mapping_, bytes = capacity_] {
+    const auto release = [at = mapping_, bytes = capacity_, used = size_] {
         // In parts, because munmap would block the page faults of the main thread for all of that time.
         for (std::size_t done = 0; done < bytes; done += kMinMappingBytes) ::munmap(at + done, kMinMappingBytes);
+        count_mapped_bytes(-static_cast<std::int64_t>(used));
     };
     if (capacity_ == kMinMappingBytes)
         release();
     else
-        lazy_free_.submit(0, release);
+        lazy_free_.submit(0, release, size_);
 }
 
 bool ReplyBuffer::append(Bytes more) {
@@ -35,6 +37,7 @@ bool ReplyBuffer::append(Bytes more) {
     } else {
         if (size > capacity_ && !remap(std::max(kMinMappingBytes, std::bit_ceil(size)))) return false;
         std::ranges::copy(more, mapping_ + size_);
+        count_mapped_bytes(static_cast<std::int64_t>(size_ > kMaxUnmappedBytes ? more.size() : size));
     }
     size_ = size;
     return true;

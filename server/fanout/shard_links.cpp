@@ -8,6 +8,7 @@
 
 #include "conf/settings/clients.h"
 #include "conf/settings/replication.h"
+#include "datatypes/command/slicer.h"
 #include "protocol/base/background_time.h"
 #include "protocol/base/check.h"
 #include "protocol/base/number.h"
@@ -67,6 +68,7 @@ class ShardLinks::Link {
     Status receive() {
         while (!socket_->received().empty()) {
             if (awaited_ == Awaited::nothing) return kInvalidShardReply;
+            if (awaits_memory()) return {};
             const Bytes part = socket_->received().substr(0, framer_.feed(socket_->received()));
             KEEL_TRY(store(part));
             socket_->consume(part.size());
@@ -83,6 +85,11 @@ class ShardLinks::Link {
             fmt::format("IOERR {}: {}",
                         awaited_ > Awaited::nothing ? "Connection lost after the command was sent" : "Cannot connect",
                         socket_->error())};
+    }
+
+    // The rest stays with the shard, until the ReadBudget has made room or has failed the command.
+    [[nodiscard]] bool awaits_memory() const {
+        return awaited_ == Awaited::reply && call->on_progress && exceeds_pool(call->reply.bytes().size());
     }
 
     [[nodiscard]] bool is_usable() const { return socket_->state() != OutgoingLink::State::ended; }
@@ -237,6 +244,8 @@ void ShardLinks::receive(LinkId id) {
         KEEL_DCHECK(pool->second.idle.size() < pool->second.links);  // invariant 2
         pool->second.idle.push_back(id);
         start_queued(pool->first);
+    } else if (link.awaits_memory() && !std::ranges::contains(ready_, id)) {
+        ready_.push_back(id);
     }
     if (call == nullptr) return;
     if (const std::function<void()> notify = call->on_progress) notify();  // a copy, as it may cancel the call
