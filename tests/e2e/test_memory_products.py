@@ -2,7 +2,6 @@
 """`memory-limit` holds for requests whose need is a product of two sizes, each of which is moderate."""
 import contextlib
 import json
-import json
 
 import pytest
 
