@@ -49,6 +49,13 @@ Status check_namespace_change(const Context& cx, const Entry& entry, const Datab
 
 // ---- RENAME, RENAMENX ----
 
+// Each destination of a time series keeps the name of its source.
+Status check_name_copies(const Context& cx, const Entry& entry, const Key& to) {
+    constexpr std::size_t kMaxCopies = 320;  // for 256 rules, rounded up to size classes
+    if (type_ops(entry.type()).after_rename == nullptr || cx.caller->is_obeyed || cx.args.logged()) return {};
+    return kMaxCopies * to.text.size() <= PoolRoom::free_bytes() ? Status{} : Status{kNoMemoryForWrite};
+}
+
 void apply_rename(Context& cx, const Key& from, Entry* entry, const Key& to, Entry* in_the_way) {
     const Type type = entry->type();
     const bool replaces = in_the_way != nullptr;
@@ -71,6 +78,7 @@ Status rename(Context& cx) {
     if (from.text != to.text) {
         Entry* const in_the_way = cx.write(to);
         KEEL_TRY(check_namespace_change(cx, *entry, cx.db(), to, in_the_way));
+        KEEL_TRY(check_name_copies(cx, *entry, to));
         apply_rename(cx, from, entry, to, in_the_way);
     }
     cx.reply().ok();
@@ -85,6 +93,7 @@ Status renamenx(Context& cx) {
     if (entry == nullptr) return errors::kNoSuchKey;
     if (from.text == to.text || cx.write(to) != nullptr) return reply_flag(cx, false);
     KEEL_TRY(check_namespace_change(cx, *entry, cx.db(), to, nullptr));
+    KEEL_TRY(check_name_copies(cx, *entry, to));
     apply_rename(cx, from, entry, to, nullptr);
     return reply_flag(cx, true);
 }

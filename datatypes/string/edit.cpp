@@ -16,6 +16,12 @@ constexpr std::size_t kMostSlack = 1 << 20;
 
 std::size_t with_slack(std::size_t size) { return size + std::min(size, kMostSlack); }
 
+// A short write can fill the spare capacity without allocating, which nothing would measure within a transaction.
+void make_slack_resident(Block& block) {
+    constexpr std::size_t kPageBytes = 4096;
+    for (std::size_t at = block.size + kPageBytes; at < block.capacity; at += kPageBytes) block.data()[at] = 0;
+}
+
 // Zeroes from `length` up to `offset`, then puts the piece there.
 void write_piece(char* text, std::size_t length, std::size_t offset, Bytes piece) {
     if (offset > length) std::memset(text + length, 0, offset - length);
@@ -25,9 +31,11 @@ void write_piece(char* text, std::size_t length, std::size_t offset, Bytes piece
 std::size_t splice_block(Entry* entry, std::size_t offset, Bytes piece) {
     const auto* present = static_cast<const Block*>(entry->payload());
     const std::size_t size = std::max<std::size_t>(present->size, offset + piece.size());
+    const bool is_new = size > present->capacity || present->shared();
     Block* block = writable_block(*entry, size > present->capacity ? with_slack(size) : present->capacity);
     write_piece(block->data(), block->size, offset, piece);
     block->size = size;
+    if (is_new) make_slack_resident(*block);
     return size;
 }
 
@@ -49,7 +57,10 @@ std::size_t splice(Context& cx, const Key& key, Entry* existing, std::size_t off
     char* to = block != nullptr ? block->data() : room.data();
     if (!text.empty()) std::memcpy(to, text.data(), text.size());
     write_piece(to, text.size(), offset, piece);
-    if (block != nullptr) block->size = size;
+    if (block != nullptr) {
+        block->size = size;
+        make_slack_resident(*block);
+    }
     store_value(cx, key, existing, block != nullptr ? value_of(std::move(block)) : edited({to, size}), deadline);
     return size;
 }

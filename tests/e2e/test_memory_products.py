@@ -251,3 +251,20 @@ def test_expired_samples_that_could_not_be_propagated_stay_hidden(start, command
             c("TS.MADD", *(word for i in range(first + 1, first + 2001) for word in ("t", i, 1)))
         assert c("TS.ALTER", "t", "RETENTION", 10) == "OK" and is_oom(c(*command.split()))
         assert len(c("TS.RANGE", "t", "-", "+")) == 11
+
+
+def test_the_spare_capacity_of_strings_is_not_hidden_by_holes(start):
+    server = start({"memory-limit": 2 * LIMIT, "maxmemory": "auto", "memory-overflow-file": "no"})
+    with connect(server) as c:
+        c("DEBUG", "POPULATE", 135_000, "k", 1000)
+        c.pipeline(["DEL", *("k:%d" % j for j in range(i, i + 1000) if j % 4)] for i in range(0, 135_000, 1000))
+        c.pipeline(["SETBIT", i, bit, 1] for i in range(1150) for bit in (480_000, 520_000))
+        with within_the_limit(server, 2 * LIMIT):
+            assert c.pipeline([["MULTI"], *(["SETBIT", i, 1_039_000, 1] for i in range(1150)), ["EXEC"]])[-1] == [0] * 1150
+
+
+def test_a_long_new_name_for_a_series_with_many_rules(start):
+    with connect(start(CONFIG)) as c:
+        c.pipeline(["TS.CREATE", i] for i in range(257))
+        assert set(c.pipeline(["TS.CREATERULE", 256, i, "AGGREGATION", "sum", 10] for i in range(256))) == {"OK"}
+        assert is_oom(c("RENAME", 256, "n" * 500_000)) and c("RENAME", 256, "n" * 1000) == "OK"
