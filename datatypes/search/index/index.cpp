@@ -319,7 +319,8 @@ void Index::before_change(const Entry& entry) {
 
 void Index::after_change(Bytes key, const Entry* entry, Urgency urgency) {
     if (entry != nullptr && !covers(*entry)) entry = nullptr;
-    if (is_build_postponed_ && (!contents_->keys().find(key) || (entry != nullptr && is_left_to_scan()))) {
+    // A scan that has not begun will read each key again, and without readers nothing needs the change before that.
+    if (is_build_postponed_ && (!contents_->keys().find(key) || (entry != nullptr && readers_.empty()))) {
         if (entry == nullptr) return;
         postponed_documents_ = std::min(postponed_documents_ + 1, db_.size());
         last_used_ms = keyspace_.now();
@@ -454,7 +455,7 @@ void Index::apply_from_backlog() {
     std::string key = postponed_removals_.empty() ? backlog_.begin()->first : *postponed_removals_.begin();
     remove_from_backlog(key);
     const Entry* const entry = find_entry(key);
-    if (entry != nullptr && is_left_to_scan()) return;
+    if (entry != nullptr && is_build_postponed_ && readers_.empty()) return;  // as in after_change()
     if (std::shared_ptr<const KeyLoad> load = start_load(keyspace_, entry))
         loading_.push_back({std::move(key), std::move(load)});
     else

@@ -141,8 +141,6 @@ class Index {
     };
 
     [[nodiscard]] bool is_frozen() const { return frozen_readers_ != 0; }
-    // Whether a scan that has not begun will read each key again, and nobody reads the index until then.
-    [[nodiscard]] bool is_left_to_scan() const { return is_build_postponed_ && readers_.empty(); }
     // An empty index that shares the schema and the synonyms of this one.
     [[nodiscard]] std::unique_ptr<Index> make_sibling() const;
     [[nodiscard]] const Entry* find_entry(Bytes key) const;
