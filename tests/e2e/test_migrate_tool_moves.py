@@ -41,7 +41,8 @@ RELEASE_BY_SCAN = [COMMIT, b"\r\nDEL\r\n"]
 class Move:
     """One direction. The tool reaches both servers through the tripwire."""
 
-    def __init__(self, tripwire, source, target, method):
+    def __init__(self, tripwire, source, target, method, forces_method=False):
+        self.choice = ["--method", method] if forces_method else []
         self.tripwire, self.source, self.target, self.method = tripwire, source, target, method
         self.sides = [tripwire.proxy(source), tripwire.proxy(target)]
 
@@ -57,7 +58,7 @@ class Move:
 
     def sync(self, victims, options):
         """Faults strike during the copy and while it follows. Returns the tool, which is still following."""
-        with self.tripwire.holding(COPY[self.method], "sync", *self.sides, *options) as tool:
+        with self.tripwire.holding(COPY[self.method], "sync", *self.sides, *self.choice, *options) as tool:
             self.strike(tool, victims[0])
         tool = self.await_catch_up(tool, 0)
         caught_up = tool.output().count("has caught up")
@@ -67,7 +68,7 @@ class Move:
     def await_catch_up(self, tool, earlier_times):
         """Only a killed tool is started again."""
         if tool.process.poll() == -signal.SIGKILL:
-            tool, earlier_times = self.tripwire.enter_context(Running("sync", *self.sides)), 0
+            tool, earlier_times = self.tripwire.enter_context(Running("sync", *self.sides, *self.choice)), 0
         tool.wait_output("has caught up", earlier_times + 1)
         assert "by " + self.method in tool.output()
         return tool
@@ -75,7 +76,7 @@ class Move:
     def interrupt_switch(self, phase, victim):
         print("in the phase", phase)
         patterns = RELEASE_BY_SCAN if (phase, self.method) == ("release", "scan") else {**BEFORE_THE_COMMIT, **LAST_PHASES}[phase]
-        with self.tripwire.holding(patterns, "switch", *self.sides) as tool:
+        with self.tripwire.holding(patterns, "switch", *self.sides, *self.choice) as tool:
             self.strike(tool, victim)
         tool.wait()
         print(tool.output())
@@ -89,7 +90,7 @@ class Move:
             if phase in BEFORE_THE_COMMIT and not self.is_released():
                 run("cancel", *self.sides)
                 writer.wait_for_writes(5)
-        run("switch", *self.sides)
+        run("switch", *self.sides, *self.choice)
         assert self.is_released() and accepts_writes(self.target) and not accepts_writes(self.source)
 
     def wait_for_link(self):
@@ -139,7 +140,8 @@ def test_there_and_back(start, peer, method, seed):
                 value_types.execute(client, kind.small, "type:" + label)
     details = data.details(old.client())
     with Tripwire() as tripwire:
-        Move(tripwire, old, new, method).run(rng, random_faults(rng), rng.choices(VICTIMS, k=2))
+        has_vector_sets = peer == "redis-8.8"  # for which the tool would choose a scan
+        Move(tripwire, old, new, method, forces_method=has_vector_sets).run(rng, random_faults(rng), rng.choices(VICTIMS, k=2))
         assert data.details(new.client())[3:7] == details[3:7]
         assert call(new, "SET", "written on keel", 1) == "OK"
         back = Move(tripwire, new, old, method)
