@@ -59,6 +59,7 @@ def test_replication_continues_after_a_source_has_saved_and_restarted(start, kin
     assert call(new, "DBSIZE") == 20
 
 
+@pytest.mark.newest_peers
 def test_updated_vectors_arrive_from_redis(start):
     old, new, early = start_server(start, "redis-8.8"), start_server(start, "keel"), start_server(start, "keel")
     assert ", by replication." in run("sync", old, early, "--once")
