@@ -10,7 +10,7 @@
 // A server that starts on a copy of a voter's directory would vote in that voter's name, and so could form a second
 // majority. Two rules prevent that:
 //
-//   1. After a start, a voter contacts nobody until it has reason to take itself for the original (judge_identity()).
+//   1. After a start, a voter sends no requests until judge_identity() has found that it is not a copy.
 //   2. It contacts an address of its voter file that the setting lacks only after a sign that this address belongs to the
 //      listed group. So a group on copied directories never reaches the original one.
 //
