@@ -362,7 +362,8 @@ set(e2e_plain test_stalls test_defaults test_diverged_voters test_hung_aof test_
               test_voters_membership test_consistency_clients test_store_faults test_memory_limit test_memory_pool
               test_memory_limit_replicas test_memory_large_values test_memory_large_transfers test_memory_holes
               test_memory_restarts test_memory_bursts test_memory_units test_memory_overflow test_replication_batches
-              test_user_limits test_sliced_collections test_runbooks test_migrate_tool_losses test_memory_indexes)
+              test_user_limits test_sliced_collections test_runbooks test_migrate_tool_losses test_memory_indexes
+              test_memory_snapshots)
 # Files with tests that have the newest_peers marker. In any other file such a test is skipped, which fails CI.
 set(e2e_newest test_namespace_feed test_settings_cluster test_settings_comparison test_admission_matrix test_acl_databases
                test_backup_cluster test_backup_moments test_backup_sources test_verify test_arrays test_search_persistence

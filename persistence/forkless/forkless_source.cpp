@@ -78,7 +78,8 @@ Result<int> ForklessSource::start(const rdb::SnapshotContent& content, const Sna
     plan.options.max_squeezed_bytes = limit_bytes;
     auto job = std::make_unique<Job>(std::move(plan), limit_bytes);
     if (!job->thread.started()) return Error{job->thread.started().error()};
-    job->recorder.emplace(keyspace_, job->stream, limit_bytes);
+    job->recorder.emplace(keyspace_, job->stream, limit_bytes,
+                          std::chrono::seconds{settings_.snapshot.stall_timeout_s});
     job->failure_text = task.failure_text;
     job->progress_us = clock_.steady_us();
     std::promise<bool> result;
@@ -90,7 +91,8 @@ Result<int> ForklessSource::start(const rdb::SnapshotContent& content, const Sna
         const bool is_known = !done && (done.error().is(kCancelled) || done.error().is(kAlreadyLogged));
         if (!done && !is_known && !own.failure_text.empty())
             log_warning("{}: {}", own.failure_text, done.error().text());
-        own = {};  // closes what the sink owns
+        if (!done) job.stream.abort(kAlreadyLogged);  // the recorder must not wait for this sink
+        own = {};                                     // closes what the sink owns
         job.has_abandoned_reads = tier::has_this_thread_abandoned_reads();
         result.set_value(done.has_value());
     });

@@ -2,6 +2,7 @@
 #include "persistence/forkless/recorder.h"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 namespace keel::forkless {
@@ -16,6 +17,10 @@ constexpr std::size_t kLargeValueAllocations = 1024;
 constexpr std::size_t kLargeStringBytes = 512 * kKiB;
 constexpr std::uint64_t kMaxReadAheadBytes = 4096 * kKiB;
 constexpr std::uint64_t kSinkBytes = 768 * kKiB;  // its output and compression buffers, and the chunks being filled
+
+constexpr ErrorText kTooSlow{
+    "a script or command changed more unsaved data than fits in memory-limit, and the disk or replica did not accept "
+    "that data within `snapshot-stall-timeout`"};
 
 std::size_t chunk_bytes_for(std::uint64_t limit_bytes) {
     return std::clamp<std::uint64_t>(limit_bytes / 16, kKiB, 128 * kKiB);
@@ -42,11 +47,12 @@ Recorder::PinnedKey::PinnedKey(Recorder& owner, rdb::SavedKey saved, const Datab
     pin(from.scan.views(), value);
 }
 
-Recorder::Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_bytes)
+Recorder::Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_bytes, std::chrono::seconds max_wait)
     : keyspace_(keyspace),
       stream_(stream),
       limit_bytes_(limit_bytes),
       read_ahead_bytes_(std::clamp<std::uint64_t>(limit_bytes / 4, 1, kMaxReadAheadBytes)),
+      max_wait_(max_wait),
       tape_(chunk_bytes_for(limit_bytes), [this](TapeChunk chunk) { stream_.push(std::move(chunk)); }),
       side_tape_(chunk_bytes_for(limit_bytes), [this](TapeChunk chunk) {
           side_bytes_ += chunk.memory_bytes;
@@ -74,6 +80,13 @@ void Recorder::update_state() {
 }
 
 bool Recorder::step() {
+    const bool has_advanced = advance();
+    stepped_bytes_ = has_advanced ? stream_.queued_bytes() : std::min(stepped_bytes_, stream_.queued_bytes());
+    waited_ = {};
+    return has_advanced;
+}
+
+bool Recorder::advance() {
     if (stream_.is_aborted()) return false;
     while (!shared_.empty() && shared_.front().tape_end <= stream_.consumed_bytes()) {
         shared_bytes_ -= shared_.front().pinned_value().text.size();
@@ -106,6 +119,9 @@ bool Recorder::step() {
 }
 
 void Recorder::visit(DatabaseScan& from, std::span<const Entry* const> entries) {
+    if (exceeds_pool(buffer_bytes())) [[unlikely]]
+        drain();
+    if (stream_.is_aborted()) return;
     TapeWriter& out = free_tape();
     const std::uint64_t enough_bytes = out.recorded_bytes() + kLargeValueBytes;
     for (const Entry* const entry : entries) {
@@ -148,12 +164,61 @@ void Recorder::hurry(PinnedKey& pinned) {
 void Recorder::finish(PinnedKey& pinned) {
     const PinnedKey::State state = std::exchange(pinned.state, PinnedKey::State::recorded);
     if (state == PinnedKey::State::recording) {
-        current_steps_.finish();  // the next step() ends the value
+        finish_steps(current_steps_);  // the next step() ends the value
     } else if (state != PinnedKey::State::recorded) {
-        record_whole(pinned.key, pinned.pinned_value());
+        record_out_of_turn(pinned);
     }
     pinned.unpin();
     update_state();
+}
+
+// If drain() frees the main tape meanwhile, the rest of the value still goes to the side tape.
+void Recorder::record_out_of_turn(const PinnedKey& pinned) {
+    TapeWriter& out = free_tape();
+    out.begin_key(pinned.key);
+    Steps steps = type_ops(pinned.pinned_value().type).save(pinned.pinned_value(), pinned.key.header.tag, out);
+    for (bool has_more = true; has_more && !stream_.is_aborted();) {
+        has_more = steps.step();
+        if (exceeds_pool(buffer_bytes())) drain();
+    }
+    out.end_value();
+    if (&out != &free_tape()) append_side_tape();
+}
+
+// For steps that write to the main tape.
+void Recorder::finish_steps(Steps& steps) {
+    while (!stream_.is_aborted() && steps.step()) {
+        if (exceeds_pool(stream_.queued_bytes())) wait_for_sink();
+    }
+    steps = {};
+}
+
+bool Recorder::exceeds_pool(std::uint64_t bytes) const {
+    const std::uint64_t usual_bytes = std::max(limit_bytes_, stepped_bytes_);
+    return bytes > usual_bytes && bytes - usual_bytes > keyspace_.pool.size_bytes / 4;
+}
+
+// The sink can read the side tape only after what the main tape has begun.
+void Recorder::drain() {
+    wait_for_sink();
+    finish_steps(part_steps_);
+    finish_steps(current_steps_);
+    if (!current_.empty()) end_current();
+    tape_.flush();
+    append_side_tape();
+    wait_for_sink();
+}
+
+// Unlike a transaction, a script does not name its keys beforehand, and it cannot be suspended.
+void Recorder::wait_for_sink() {
+    constexpr std::chrono::microseconds kPollEvery{200};
+    const auto began = std::chrono::steady_clock::now() - waited_;
+    while (!stream_.is_aborted() && stream_.queued_bytes() >= read_ahead_bytes_) {
+        std::this_thread::sleep_for(kPollEvery);
+        waited_ = std::chrono::steady_clock::now() - began;
+        if (waited_ >= max_wait_) stream_.abort(kTooSlow);
+    }
+    stepped_bytes_ = 0;
 }
 
 void Recorder::begin_next_pinned() {

@@ -12,8 +12,11 @@
 //   1. Each key of the moment is recorded once, or is pinned until it is.
 //   2. step() keeps the queue short. The rest of the limit is for the old values of keys that are written.
 //   3. ReadViewState::is_buffer_full is set while the queue and the side tape reach the limit.
+//   4. Writers that cannot wait exceed the limit by about a quarter of the pool at most. Then the event loop waits for
+//      the sink.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <list>
@@ -28,8 +31,8 @@ namespace keel::forkless {
 
 class Recorder {
   public:
-    // The moment is now.
-    Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_bytes);
+    // The moment is now. The snapshot fails if the event loop has to wait longer than `max_wait` between two steps.
+    Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_bytes, std::chrono::seconds max_wait);
     ~Recorder();
     Recorder(const Recorder&) = delete;
     Recorder& operator=(const Recorder&) = delete;
@@ -83,10 +86,16 @@ class Recorder {
         Recorder& owner_;
     };
 
+    bool advance();
     void visit(DatabaseScan& from, std::span<const Entry* const> entries);
     void record_whole(const rdb::SavedKey& key, const ValueRef& value);
     void hurry(PinnedKey& pinned);
     void finish(PinnedKey& pinned);
+    void record_out_of_turn(const PinnedKey& pinned);
+    void finish_steps(Steps& steps);
+    [[nodiscard]] bool exceeds_pool(std::uint64_t bytes) const;
+    void drain();
+    void wait_for_sink();
     void begin_next_pinned();
     void end_current();
     void append_side_tape();
@@ -96,11 +105,14 @@ class Recorder {
     TapeStream& stream_;
     const std::uint64_t limit_bytes_;
     const std::uint64_t read_ahead_bytes_;
+    const std::chrono::seconds max_wait_;
     TapeWriter tape_;
     TapeWriter side_tape_;
     std::vector<TapeChunk> side_chunks_;
     std::uint64_t side_bytes_ = 0;
     std::uint64_t peak_bytes_ = 0;
+    std::uint64_t stepped_bytes_ = 0;    // of the queue, what step() has put there: one element can exceed the limit
+    std::chrono::nanoseconds waited_{};  // since the last step()
     std::uint64_t scan_bytes_ = 0;
     std::uint64_t shared_bytes_ = 0;  // of shared_: queued, but no extra memory
     std::deque<DatabaseScan> scans_;  // unfinished ones

@@ -3,7 +3,7 @@
 // The queue of tape chunks between the event loop and the sink's thread, which reads it as a SnapshotStream.
 //
 // Invariants:
-//   1. The event loop never waits for the sink, except in abort() for a commit() that has begun.
+//   1. No call of the event loop waits for the sink, except abort() for a commit() that has begun.
 //   2. After abort() no commit() succeeds, and each blocking call of the sink's thread returns the error.
 #pragma once
 
