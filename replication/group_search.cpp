@@ -59,6 +59,7 @@ PeerState GroupSearch::own_state() const {
                     .epoch = record.epoch,
                     .list_digest = table().digest(),
                     .has_data = host_.holds_data(),
+                    .is_copy = table().is_taken_for_copy(),
                     .sentinel_port = settings_.replication.sentinel_port};
     if (const Replication& own = settings_.replication; !own.announce_ip.empty())
         state.announced = Address{own.announce_ip, own.announce_port != 0 ? own.announce_port : host_.listening_port()};
@@ -81,7 +82,8 @@ void GroupSearch::on_answer(const Address& peer, Bytes line) {
     // The voter list may be older than the setting, as after all addresses have changed.
     const Voter* const voter = state.id == voters.record().id ? nullptr : voters.record().voters.find(state.id);
     const bool is_listed = std::ranges::contains(table().entries(), peer, &PeerTable::Entry::address);
-    if (voter != nullptr && is_listed && voter->address != peer && node_.follows() && !node_.link().up())
+    if (voter != nullptr && is_listed && !state.is_copy && voter->address != peer && node_.follows() &&
+        !node_.link().up())
         voters.note_address(state.id, peer);
     voters.peers().on_answer(peer, std::move(state));
     find_own_entry();
@@ -283,22 +285,25 @@ const ErrorText* GroupSearch::refusal_of_writes() const {
 std::string GroupSearch::obstacle() const {
     if (refusal_of_writes() == &kIsSecondPrimary)
         return "this server has no voter list, but its group has a primary or is electing one, so it refuses writes";
-    if (!table().is_configured() || !node_.voters().active()) return {};
+    constexpr Bytes kIsCopy =
+        "another server of the group was running with the same voter file, so this one stays out of the group. If its "
+        "directory is a copy, stop it and delete that file. Otherwise restart it";
+    if (!node_.voters().active()) return {};
+    const bool is_copy = table().identity() == PeerTable::Identity::copy;
+    if (!table().is_configured()) return std::string{is_copy ? kIsCopy : ""};
     if (const auto* const twin = table().find_twin()) {
         return fmt::format("{} has the same voter file. Stop the server that has the copy, and delete that file there",
                            entry_text(twin->address));
     }
     if (table().excludes_self()) return "the list does not include this server";
-    if (table().identity() == PeerTable::Identity::copy)
-        return "another server with the same voter file was at this voter's former address, so this one stays out of "
-               "the "
-               "group. If its directory is a copy, stop it and delete that file. Otherwise restart it";
+    if (is_copy) return std::string{kIsCopy};
     const bool is_unknown = table().identity() == PeerTable::Identity::unknown;
     if (is_unknown || (table().is_detached() && table().entries().size() == 1)) {
         return fmt::format(
             "{}, so this server does not contact the voters in its voter file. If its directory is a copy, stop it and "
             "delete that file",
-            is_unknown ? "no entry leads to this server" : "the list has no other server");
+            is_unknown ? "no entry leads to this server (check that its name resolves)"
+                       : "the list has no other server");
     }
     if (is_searching() && !find_formed_group() && !find_forming_group()) {
         const Result<Address> founder = find_founder();

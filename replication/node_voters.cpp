@@ -129,6 +129,14 @@ bool Node::accepts(Bytes handshake_reply) {
         change_group(*assigned);
         return false;
     }
+    if (voters_.has_list() && std::ranges::contains(greeting.copies, identity_.node)) {
+        voters_.peers().note_copy();
+        link_.fail(
+            "another server of the group has the same voter file, so this one stays out. If its directory is a copy, "
+            "stop "
+            "it and delete that file. Otherwise restart it");
+        return false;
+    }
     if (voters_.switch_to_named_primary(greeting) || apply_redirect(handshake_reply, link_, host_)) return false;
     const auto objection = voters_.accept_primary(greeting);
     if (objection) link_.fail("cannot replicate from this primary: " + *objection);

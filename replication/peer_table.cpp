@@ -36,6 +36,7 @@ void read_peer_field(PeerState& state, Bytes name, Bytes value) {
     if (name == "epoch" && read_epoch(value, number)) state.epoch = number;
     if (name == "list" && read_hex(value, number)) state.list_digest = number;
     if (name == "data") state.has_data = value != "0";
+    if (name == "copy") state.is_copy = value != "0";
     if (name == "primary") state.primary = read_address(value);
     if (name == "announced") state.announced = read_address(value);
     if (name == "history" && read_hex(take_word(value, ','), number)) state.history = History::parse(value, number);
@@ -55,6 +56,7 @@ std::string PeerState::text() const {
     std::string out = fmt::format("+PEER asked:{} id:{} run:{:x} role:{} epoch:{:x} list:{:x} data:{} sentinel:{:x}",
                                   asked_us, id, run, kPeerRoles.at(static_cast<std::size_t>(role)), epoch, list_digest,
                                   has_data ? 1 : 0, sentinel_port);
+    if (is_copy) out += " copy:1";
     if (history) out += fmt::format(" history:{:x},{}", history->offset(), history->text());
     if (announced) out += fmt::format(" announced:{},{}", announced->port, announced->host);
     if (primary) out += fmt::format(" primary:{},{}", primary->port, primary->host);
@@ -139,14 +141,15 @@ PeerTable::Identity PeerTable::judge_identity(std::int32_t port) const {
     const auto refuses = [](const Entry& entry) { return entry.last && entry.last->role == Role::refusing; };
     const auto is_listed = [this](const Address& address) { return at(address) != nullptr; };
     if (leads_here(*former_)) return Identity::original;
-    // Rule 2 keeps a group on copies away from the twins at the former addresses.
-    const bool is_new_group = !is_listed(former_->address) && std::ranges::none_of(loaded_, is_listed);
+    const Address announced{settings_.announce_ip, settings_.announce_port != 0 ? settings_.announce_port : port};
+    // Rule 2 keeps a group on copies away from the twins at the former addresses, unless it announces those addresses.
+    const bool is_new_group =
+        !is_listed(former_->address) && std::ranges::none_of(loaded_, is_listed) && announced != former_->address;
     if (!is_new_group && former_->last && former_->last->id == record_.id) return Identity::copy;
     if (find_twin() != nullptr) return Identity::unknown;
     if (!is_new_group && !former_->last && waited_us < kFormerPatienceUs) return Identity::unknown;
     if (std::ranges::any_of(entries_, leads_here) || std::ranges::any_of(entries_, refuses)) return Identity::original;
     // Its own name may not resolve yet.
-    const Address announced{settings_.announce_ip, settings_.announce_port != 0 ? settings_.announce_port : port};
     return is_listed(announced) && waited_us >= kPeerAnswerLifeUs ? Identity::original : Identity::unknown;
 }
 
@@ -187,7 +190,7 @@ void PeerTable::on_answer(const Address& peer, PeerState state) {
     const auto entry = std::ranges::find(entries_, peer, &Entry::address);
     if (entry == entries_.end()) return;
     if (state.primary) note_member(*state.primary);
-    if (state.announced) note_member(*state.announced);
+    if (state.announced && !state.is_copy) note_member(*state.announced);
     if (state.role == PeerState::Role::older_release) unconfirmed_.clear();  // it cannot say which voter it is
     if (!entry->last || entry->last->asked_us <= state.asked_us) entry->last = std::move(state);
 }

@@ -8,11 +8,13 @@
 // Without that setting, it asks the voters instead if it has a discovery port.
 //
 // A server that starts on a copy of a voter's directory would vote in that voter's name, and so could form a second
-// majority. Two rules prevent that:
+// majority. Three rules prevent that:
 //
-//   1. After a start, a voter sends no requests until judge_identity() has found that it is not a copy.
+//   1. After a start, a voter sends no requests until judge_identity() has found that it is not a copy. A copy also
+//      answers none.
 //   2. It contacts an address of its voter file that the setting lacks only after a sign that this address belongs to the
 //      listed group. So a group on copied directories never reaches the original one.
+//   3. If two servers with one voter id still reach the primary, it tells the later one that it is a copy (voter_acks.h).
 //
 // Not here: what a server without a group does with the answers (group_search.h).
 #pragma once
@@ -53,6 +55,7 @@ struct PeerState {
     std::uint64_t epoch = 0;
     std::uint64_t list_digest = 0;  // of its `consistency-peers`
     bool has_data = false;
+    bool is_copy = false;                // see PeerTable::is_taken_for_copy()
     std::optional<History> history{};    // none: its data has no position
     std::optional<Address> primary{};    // while its link is up
     std::optional<Address> announced{};  // by `replica-announce-ip`
@@ -86,6 +89,12 @@ class PeerTable {
     // The record has just been loaded.
     void begin();
     [[nodiscard]] Identity identity() const { return identity_; }
+    // Also while it cannot tell which of two servers it is.
+    [[nodiscard]] bool is_taken_for_copy() const {
+        return identity_ == Identity::copy || (identity_ == Identity::unknown && find_twin() != nullptr);
+    }
+    // By rule 3. It lasts until a restart.
+    void note_copy() { identity_ = Identity::copy; }
     // Its address in the voter file, while that has to be asked too.
     [[nodiscard]] const Entry* former() const {
         return identity_ == Identity::unknown && former_ ? &*former_ : nullptr;

@@ -2,6 +2,7 @@
 #include "replication/voter_acks.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "protocol/base/log.h"
 
@@ -43,6 +44,32 @@ void VoterAcks::warn_of_duplicates() {
             "{} and {} use the same voter file, and do not count. Stop the server whose directory was copied, remove "
             "its voter file, and restart it",
             (*one)->name(), (*other)->name());
+    }
+}
+
+// The last acknowledgements of a voter that has just moved can arrive after the first ones of its successor.
+void VoterAcks::expel_copies(Bytes own_id) {
+    constexpr std::int64_t kCertainUs = 3'000'000;
+    constexpr std::size_t kMaxCopies = 8;
+    const std::int64_t now_us = clock_.steady_us();
+    const auto earlier_us = std::exchange(duplicate_since_us_, {});
+    const auto& all = replicas_.all();
+    for (auto at = all.begin(); at != all.end(); ++at) {
+        const Replica& later = **at;
+        if (later.voter.empty() || !is_id(later.node) || std::ranges::contains(copies_, later.node)) continue;
+        const auto is_twin = [&](const Replica* one) {
+            return is_duplicate(*one, later) && !std::ranges::contains(copies_, one->node);
+        };
+        const bool is_own_twin = later.voter == own_id && now_us - later.epoch_acked_us < kQuorumTimeoutUs;
+        if (!is_own_twin && std::none_of(all.begin(), at, is_twin)) continue;
+        const auto known = earlier_us.find(later.node);
+        const std::int64_t since_us = duplicate_since_us_[later.node] =
+            known == earlier_us.end() ? now_us : known->second;
+        if (now_us - since_us < kCertainUs) continue;
+        log_warning("{} has the voter file of a server that was here before it, and is told to stay out", later.name());
+        if (copies_.size() == kMaxCopies) copies_.erase(copies_.begin());
+        copies_.push_back(later.node);
+        return later.output->close();
     }
 }
 
@@ -142,6 +169,7 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
         }
     }
     warn_of_duplicates();
+    expel_copies(own_id);
     std::sort(times.rbegin(), times.rend());
     const std::int64_t earlier_us = quorum_us_;
     if (is_current && times.size() >= list.majority()) quorum_us_ = std::max(quorum_us_, times[list.majority() - 1]);

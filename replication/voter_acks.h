@@ -4,7 +4,8 @@
 //
 // Invariants:
 //   1. Only acknowledgements of the epoch that this server leads are counted.
-//   2. A voter id that two running servers use is not counted.
+//   2. A voter id that two running servers use is not counted. Both could also vote, so the one that connected later
+//      is disconnected after a few seconds, and its next handshake tells it that it is a copy.
 //
 // Not here: votes and the voter list (voter_group.h).
 #pragma once
@@ -71,10 +72,13 @@ class VoterAcks {
     // A new voter counts only once the primary's voter file lists it: after a crash, the primary must ask for its vote.
     // Empty: the file has the current list.
     void set_unsaved_voter(const std::string& id) { unsaved_voter_ = id; }
+    // The run ids of the latest copies (invariant 2).
+    [[nodiscard]] const std::vector<std::string>& copies() const { return copies_; }
 
   private:
     [[nodiscard]] bool is_duplicate(const Replica& one, const Replica& other) const;
     void warn_of_duplicates();
+    void expel_copies(Bytes own_id);
 
     const Replicas& replicas_;
     const Clock& clock_;
@@ -85,7 +89,9 @@ class VoterAcks {
     bool has_quorum_ = true;           // at that time
     std::int64_t grace_until_us_ = 0;  // voters may still be running a command that was slow here
     std::int64_t warned_us_ = -3'600'000'000;
-    std::map<std::string, std::int64_t> last_ack_us_;  // by voter id
+    std::map<std::string, std::int64_t> last_ack_us_;         // by voter id
+    std::map<std::string, std::int64_t> duplicate_since_us_;  // by run id
+    std::vector<std::string> copies_;
     std::set<std::string> departed_;
     std::string unsaved_voter_;
 };

@@ -223,6 +223,7 @@ void VoterGroup::on_request(const std::optional<VoterRequest>& request, Bytes fr
     Address sender = request->sender.address;
     if (sender.host.empty()) sender.host = from;
     peers_.note_request(sender);
+    if (peers_.is_taken_for_copy()) return reply({AnswerCode::wrong_voter});
     note_address(request->sender.id, sender);
     switch (request->kind) {
         case Kind::vote: return handle_vote_request(*request, sender, reply);
@@ -442,6 +443,7 @@ VoterGreeting VoterGroup::greeting() const {
     out.epoch = node_.leads() ? acks_.epoch() : record_.epoch;
     out.end = node_.log_end();
     out.voters = record_.voters;
+    if (node_.leads()) out.copies = acks_.copies();
     // Voters replicate from the primary itself.
     if (node_.has_primary_link()) out.primary = followed_;
     out.has_absent_voter = node_.has_primary_link() && has_absent_voter_;

@@ -169,6 +169,7 @@ struct VoterGreeting {
     std::optional<VoterList> voters{};
     // Present if it supports consistency levels: the group that its data came from, or empty (consistency.h).
     std::optional<std::string> data_group{};
+    std::vector<std::string> copies{};  // the run ids of servers that must stay out of the group (voter_acks.h)
     bool operator==(const VoterGreeting&) const = default;
 };
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "replication/voter_wire.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
@@ -218,6 +218,7 @@ std::string format_greeting(const VoterGreeting& greeting) {
                            greeting.end.epoch, greeting.end.offset, greeting.voters->text());
     }
     if (greeting.data_group) out += fmt::format("levels:{} ", *greeting.data_group);
+    if (!greeting.copies.empty()) out += fmt::format("copies:{} ", fmt::join(greeting.copies, ","));
     return out;
 }
 
@@ -232,6 +233,9 @@ VoterGreeting parse_greeting(Bytes text) {
     out.end = parse_log_end(word("end:"));
     out.voters = VoterList::parse(word("voters:"));
     if (const auto group = find_word(text, "levels:")) out.data_group = id_or_empty(*group);
+    for (Bytes copies = word("copies:"); !copies.empty();) {
+        if (const Bytes id = take_word(copies, ','); is_id(id)) out.copies.emplace_back(id);
+    }
     return out;
 }
 

@@ -10,7 +10,7 @@
 //                  -LEADS <id> <epoch> <port>,<host> <list>
 //     health       +VOTERS <count>   +FILE ok|failed   +HEALTH <name>
 //     handshake    leader:<id> voter-absent status:0|1 voter:<id> epoch:<epoch> end:<epoch>,<offset> voters:<list>
-//                  levels:<group>
+//                  levels:<group> copies:<run id>,...
 //     stream       voters <list>
 //                  status <state> <offsets>;[voter-absent] <group>
 //

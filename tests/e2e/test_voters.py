@@ -452,11 +452,11 @@ def test_a_copied_folder(start):
     with servers[0].client() as c:
         c("SET", "k", 1)
         assert c("WAIT", 1, 25000) == 1
-        assert c("WAIT", 2, 300) == 1
-    fourth.kill(), fourth.wait_exit()
-    with servers[0].client() as c:
+        assert c("WAIT", 3, 300) < 3
+        fourth.wait_log("has the same voter file, so this one stays out", 20)
         c("SET", "k", 2)
         wait_for(lambda: c("WAIT", 2, 300) == 2, 10)
+        assert ready(servers) is servers[0] and replication(fourth)["master_link_status"] == "down"
 
 
 def test_a_link_that_reached_another_server_is_opened_again(start):

@@ -256,13 +256,7 @@ def test_a_server_on_a_copied_directory_stays_out_of_the_group(start, tmp_path, 
 
 def test_a_group_on_two_copied_directories_never_contacts_the_third_original(start, tmp_path):
     servers, ports = peer_group(start), [free_port() for _ in range(3)]
-    copies = []
-    for server, port in zip(servers[:2], ports):
-        assert call(server, "SAVE") == "OK"
-        (directory := tmp_path / str(port)).mkdir()
-        for name in "dump.rdb", "dump.rdb.voter":
-            shutil.copy(server.file(name), directory)
-        copies.append(start_peer(start, port, ports, {"dir": directory}, ready=False))
+    copies = [start_peer(start, port, ports, {"dir": copy_of(server, tmp_path)}, ready=False) for server, port in zip(servers[:2], ports)]
     for value in range(2):
         writable = wait_for(lambda: next((copy for copy in copies if accepts(copy, value)), None), 40)
         assert call(writable, "SAVE") == "OK"
@@ -270,6 +264,50 @@ def test_a_group_on_two_copied_directories_never_contacts_the_third_original(sta
         writable.start(ready=False)
     wait_for(lambda: any(accepts(copy, 2) for copy in copies), 40)
     assert primary_of(servers) is servers[0] and [call(server, "EXISTS", "staging") for server in servers] == [0] * 3
+
+
+def copy_of(server, tmp_path):
+    assert call(server, "SAVE") == "OK"
+    (directory := tmp_path / str(server.port)).mkdir()
+    for name in "dump.rdb", "dump.rdb.voter":
+        shutil.copy(server.file(name), directory)
+    return directory
+
+
+def test_copies_that_the_list_names_do_not_vote(start, tmp_path):
+    servers = peer_group(start)
+    ports = [*(server.port for server in servers), free_port(), free_port()]
+    copies = [start_peer(start, port, ports, {"dir": copy_of(server, tmp_path)}, ready=False)
+              for server, port in zip(servers[:2], ports[3:])]
+    for copy in copies:
+        copy.wait_log("has the same voter file")
+    set_peers(servers, [*servers, *copies])
+    with stopped(servers[0]), stopped(servers[1]):
+        time.sleep(8)  # several election timeouts
+        assert servers[2].info("replication")["role"] == "slave"
+
+
+def test_the_old_machine_of_a_moved_voter_stays_out(start, tmp_path):
+    primary, old, third = peer_group(start)
+    directory, port = copy_of(old, tmp_path), free_port()
+    crash(old)
+    moved = start_peer(start, port, [primary.port, port, third.port], {"dir": directory}, ready=False)
+    set_peers([primary, third], [primary, moved, third])
+    wait_for_voters([primary, moved, third])
+    old.start(ready="loading")
+    old.wait_log("has the same voter file, so this one stays out", 30)
+    assert "stays out of the group" in old.info("replication")["consistency_peers_problem"]
+    wait_for_voters([primary, moved, third])
+
+
+def test_copies_that_announce_the_addresses_of_their_originals_stay_out(start, tmp_path):
+    servers, ports = peer_group(start), [free_port() for _ in range(3)]
+    copies = [start_peer(start, port, ports, {"dir": copy_of(server, tmp_path), "replica-announce-ip": "127.0.0.1",
+                                              "replica-announce-port": server.port}, ready=False)
+              for server, port in zip(servers, ports)]
+    for copy in copies:
+        copy.wait_log("stays out of the group", 20)
+    assert primary_of(servers) is servers[0] and call(servers[0], "CONSISTENCY", "QUORUM", "SET", "k", 1) == "OK"
 
 
 def accepts(server, value):
