@@ -28,7 +28,8 @@ CLAIM = b"keel-migrate:claim"
 FAR_FUTURE_MS = 4_000_000_000_000
 # Requests of the switch, for a Tripwire.
 PAUSE = b"\r\n60000\r\n$5\r\nWRITE"
-RAISE, COMMIT = (b"SET\r\n$21\r\nmin-replicas-to-write\r\n$7\r\n%d000000" % stage for stage in (1, 2))
+RAISE = b"SET\r\n$21\r\nmin-replicas-to-write\r\n$7\r\n1000000"
+COMMIT = b"000000\r\n*2\r\n$6\r\nCONFIG\r\n$7\r\nREWRITE"
 
 
 def start_server(start, kind, config=None):

@@ -114,3 +114,24 @@ def test_a_signal_resumes_the_source_while_the_target_is_frozen(start):
         finally:
             new.kill(signal.SIGCONT)
     assert accepts_writes(old) and contents(old) == contents(new)
+
+
+@both_methods
+def test_the_target_of_a_rehearsal_cannot_undo_a_switch(start, method):
+    old, rehearsal, new = start_server(start, "redis-7.0"), start_server(start, "keel"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    run("sync", old, rehearsal, "--once", "--method", method)
+    run("switch", old, new, "--method", "scan")
+    for command in "cancel", "switch":
+        assert "was switched to a target other than" in run(command, old, rehearsal, status=1)
+    assert not accepts_writes(old) and accepts_writes(new)
+
+
+@pytest.mark.parametrize("kind", ["redis-7.0", "redis-8.8", "valkey-9.1"])
+def test_check_reports_a_user_with_other_permissions(start, kind):
+    old, new = start_server(start, kind), start_server(start, "keel")
+    for server in old, new:
+        assert call(server, "ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@read", "(~log:* +xadd)") == "OK"
+    assert "ACL user" not in run("sync", old, new, "--once", "--method", "scan")
+    assert call(new, "ACL", "SETUSER", "app", "allkeys") == "OK"
+    assert "the ACL user 'app' has the rules" in run("check", old, new, status=3)

@@ -2,6 +2,7 @@
 #include "tools/migrate/fence.h"
 
 #include <fmt/core.h>
+#include <xxhash.h>
 
 #include <algorithm>
 
@@ -20,8 +21,14 @@ FenceStage stage_of(Bytes value) {
     return static_cast<FenceStage>(std::clamp<std::int64_t>(parse_integer(value).value_or(0) / kStageStep, 0, 2));
 }
 
-std::string with_stage(Bytes value, FenceStage stage) {
-    return integer_text(parse_integer(value).value_or(0) % kStageStep + static_cast<int>(stage) * kStageStep);
+std::string with_steps(Bytes value, std::int64_t steps) {
+    return integer_text(parse_integer(value).value_or(0) % kStageStep + steps * kStageStep);
+}
+
+std::string committed_to(Bytes value, const Endpoint& target) {
+    constexpr std::uint64_t kTargets = 2000;  // the setting has 31 bits
+    const std::string name = target.name();
+    return with_steps(value, 2 + static_cast<std::int64_t>(XXH64(name.data(), name.size(), 0) % kTargets));
 }
 
 Result<std::string> require_setting(Node& node, const char* name) {
@@ -39,7 +46,8 @@ Status expect_success(Node& node, Bytes command) {
 Result<std::string> raise_on(Node& node) {
     KEEL_TRY(const std::string value, require_setting(node, kFenceSetting));
     KEEL_TRY(const std::string lag, require_setting(node, kLagSetting));
-    std::string raised = with_stage(lag == "0" ? "0" : value, std::max(stage_of(value), FenceStage::raised));
+    std::string raised =
+        with_steps(lag == "0" ? "0" : value, std::max<std::int64_t>(parse_integer(value).value_or(0) / kStageStep, 1));
     KEEL_TRY(node.call({"CONFIG", "SET", kFenceSetting, raised, kLagSetting, lag == "0" ? "10" : lag}));
     return raised;
 }
@@ -68,7 +76,15 @@ Result<std::optional<FenceStage>> read_fence_stage(Deployment& deployment) {
     return std::optional{highest};
 }
 
-std::string without_fence(Bytes value) { return with_stage(value, FenceStage::open); }
+Result<bool> is_committed_to_other(Deployment& deployment, const Endpoint& target) {
+    for (Shard& shard : deployment.shards()) {
+        KEEL_TRY(const std::optional<std::string> value, shard.node.setting(kFenceSetting));
+        if (value && stage_of(*value) == FenceStage::committed && *value != committed_to(*value, target)) return true;
+    }
+    return false;
+}
+
+std::string without_fence(Bytes value) { return with_steps(value, 0); }
 
 Result<Fence> Fence::connect(Deployment& deployment) {
     Fence fence;
@@ -119,7 +135,7 @@ Status Fence::raise() {
     return {};
 }
 
-Status Fence::commit() {
+Status Fence::commit(const Endpoint& target) {
     for (Member& member : members_) {
         KEEL_TRY(const std::string value, require_setting(member.node, kFenceSetting));
         if (value != member.raised_value)
@@ -127,7 +143,7 @@ Status Fence::commit() {
     }
     // Both commands leave in one packet, so that the tool's death cannot separate them.
     for (Member& member : members_) {
-        member.node.queue({"CONFIG", "SET", kFenceSetting, with_stage(member.raised_value, FenceStage::committed)});
+        member.node.queue({"CONFIG", "SET", kFenceSetting, committed_to(member.raised_value, target)});
         member.node.queue({"CONFIG", "REWRITE"});
         KEEL_TRY(member.node.flush());
     }

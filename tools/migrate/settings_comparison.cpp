@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include <cstdlib>
+#include <ranges>
 #include <set>
 
 #include "tools/migrate/console.h"
@@ -31,12 +32,26 @@ void compare_settings(const SettingValues& source, const SettingValues& target, 
         findings.push_back(fmt::format("the source has a maxmemory, but {} has none", target_name));
 }
 
+bool is_password_rule(Bytes rule) { return rule.starts_with('#') || rule == "nopass" || rule == "off" || rule == "on"; }
+
 std::set<Bytes> password_rules(Bytes line) {
     std::set<Bytes> rules;
     for (const Bytes rule : client::split(line, " ")) {
-        if (rule.starts_with('#') || rule == "nopass" || rule == "off") rules.insert(rule);
+        if (is_password_rule(rule)) rules.insert(rule);
     }
     return rules;
+}
+
+// Without the rules that only some versions list.
+std::string permission_rules(Bytes line) {
+    constexpr Bytes kImplied[] = {"sanitize-payload", "skip-sanitize-payload", "resetchannels", "alldbs"};
+    std::vector<Bytes> rules;
+    for (Bytes rule : client::split(line, " ") | std::views::drop(2)) {
+        if (rule.starts_with('(')) rules.push_back(rule.substr(0, 1));
+        rule.remove_prefix(rule.starts_with('(') ? 1 : 0);
+        if (!is_password_rule(rule) && !std::ranges::contains(kImplied, rule)) rules.push_back(rule);
+    }
+    return joined(rules, " ");
 }
 
 void compare_users(const SettingValues& source, const SettingValues& target, Bytes target_name,
@@ -47,6 +62,9 @@ void compare_users(const SettingValues& source, const SettingValues& target, Byt
             findings.push_back(fmt::format("{} lacks the ACL user '{}'", target_name, name));
         else if (password_rules(line) != password_rules(target.at(name)))
             findings.push_back(fmt::format("the ACL user '{}' has other passwords on {}", name, target_name));
+        else if (permission_rules(line) != permission_rules(target.at(name)))
+            findings.push_back(fmt::format("the ACL user '{}' has the rules '{}' on the source, but '{}' on {}", name,
+                                           permission_rules(line), permission_rules(target.at(name)), target_name));
     }
 }
 

@@ -34,7 +34,8 @@ namespace {
 constexpr Bytes kUnfinished =
     "The source may still refuse writes. Finish with keel-migrate switch, or undo it with keel-migrate cancel";
 constexpr Bytes kManualRemedy =
-    "If no client has written to the target, subtract 2000000 from min-replicas-to-write on all nodes of the source, "
+    "If no client has written to the target, set min-replicas-to-write to its last six digits on all nodes of the "
+    "source, "
     "and send them CONFIG REWRITE";
 
 Error cannot_pause(const Error& cause) {
@@ -327,7 +328,7 @@ class Switch {
 
     Status commit_and_release() {
         if (fence_) {
-            KEEL_TRY(fence_->commit());
+            KEEL_TRY(fence_->commit(options_.target));
         }
         return method_ == Method::scan ? delete_claim(migration_.target)
                                        : promote(migration_.target, migration_.source);
@@ -417,12 +418,20 @@ Status confirm_finished(const Options& options, Migration& migration) {
     return {};
 }
 
+// The target of a rehearsal is still a copy, although clients may write to another one.
+Status check_same_target(const Options& options, Deployment& source) {
+    KEEL_TRY(const bool is_other, is_committed_to_other(source, options.target));
+    if (!is_other) return {};
+    return Error{fmt::format("the source was switched to a target other than {}. Name it as that switch did",
+                             options.target.name())};
+}
+
 // Afterwards, no earlier run can release the target.
 Status check_unreleased(const Options& options) {
     KEEL_TRY(Deployment target, Deployment::connect(options.target));
     KEEL_TRY(disconnect_other_runs(target));
     KEEL_TRY(Migration migration, Migration::inspect(options));
-    if (migration.current_method()) return {};
+    if (migration.current_method()) return check_same_target(options, migration.source);
     return Error{"the switch is finished. To move back, run sync and switch with SOURCE and TARGET exchanged"};
 }
 
@@ -444,6 +453,8 @@ Result<ExitStatus> run_switch(const Options& options) {
         KEEL_TRY(confirm_finished(options, migration));
         return ExitStatus::success;
     }
+    if (const Status same = check_same_target(options, migration.source); !same)
+        return Error{fmt::format("{}. {}", same.error().text(), kManualRemedy)};
     KEEL_TRY(const Method method, migration.plan(options));
     Switch procedure{options, migration, method};
     const Status switched = procedure.run();
