@@ -13,6 +13,7 @@
 #include "datatypes/keyspace/namespace.h"
 #include "datatypes/keyspace/pool_room.h"
 #include "datatypes/search/flushed_definitions.h"
+#include "replication/flush_marks.h"
 #include "server/cluster/cluster_node.h"
 #include "server/namespaces/flush_sweep.h"
 #include "server/request/consistency_prefix.h"
@@ -33,6 +34,8 @@ bool survives_flush(const Keyspace& keyspace, int db, Bytes key) {
     const Namespace* const space = keyspace.named_namespace(db, key);
     return space != nullptr && space->settings().survives_flush;
 }
+
+std::string beginning_of_flush(int db) { return fmt::format("{}{}", repl::kFlushBegins, db); }
 
 }  // namespace
 
@@ -120,6 +123,8 @@ Result<Ran> PartialFlushes::admit(Session& session, const Call& call) {
         job.is_running = true;
         job.expires_us = kNeverUs;
     }
+    const int flushed = call.command->is(Flag::all_dbs) ? -1 : session.db_index;
+    unmarked_db_ = unmarked_db_.value_or(flushed) == flushed ? flushed : -1;
     set_enabled(true);
     waiting_.push_back(session.id);
     server_.waiters.defer(session, WaitReason::precomputation);
@@ -161,6 +166,12 @@ Status PartialFlushes::check_partial_flush(const Database& db) {
 
 void PartialFlushes::flush_partly(Context& cx, Database& db, bool lazily) {
     abort_slot_migrations();
+    const bool has_begun = std::ranges::any_of(swept_, [&](const auto& one) {
+        const Session* const owner = server_.clients.find(one.first);
+        return owner == cx.caller && owner->commands == one.second + 1;  // it counts the running one
+    });
+    cx.effects.replicate_as(db.index(),
+                            {"PING", has_begun ? std::string{repl::kFlushEnds} : beginning_of_flush(db.index())});
     search::FlushedDefinitions definitions{server_.keyspace, db, server_.settings.namespaces};
     if (server_.cluster == nullptr) {
         definitions.drop(cx.effects);
@@ -210,6 +221,10 @@ bool PartialFlushes::run_slice() {
     if (server_.migrations.has_locks()) return false;
     server_.dispatcher.drain_effects();
     for (auto& [db, job] : jobs_) job.sweep->observe();
+    if (const std::optional<int> db = std::exchange(unmarked_db_, std::nullopt)) {
+        const OwnWriteScope scope{server_.own_writes, OwnWrite::ordinary};
+        server_.effects.replicate_as(jobs_.begin()->first, {"PING", beginning_of_flush(*db)});
+    }
 
     const std::int64_t end_us =
         delay_us != 0 ? started_us : started_us + server_.keyspace.background_time.grant(slices::kPartialFlushUs);
@@ -242,6 +257,7 @@ void PartialFlushes::readmit_all() {
 // The requests pass the admission checks again, which refuse them, delay them or start another sweep.
 void PartialFlushes::cancel() {
     jobs_.clear();
+    unmarked_db_.reset();
     readmit_all();
 }
 

@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -77,6 +78,7 @@ class PartialFlushes final : public Service, public Flusher {
     std::vector<std::uint64_t> waiting_;  // session ids
     // Session::commands of those whose sweep has ended, by session id. It changes when their request has run.
     std::map<std::uint64_t, std::uint64_t> swept_;
+    std::optional<int> unmarked_db_;  // of the requests since the last slice; -1: several databases
     std::int64_t next_slice_us_ = 0;
 };
 

@@ -246,6 +246,23 @@ def test_a_backup_restores_the_states_around_it(start, archive, size):
     archive.check(moments[1], "--before-flush")
 
 
+@sizes
+@pytest.mark.parametrize("flush", ["FLUSHDB", "FLUSHALL"])
+def test_a_backup_finds_the_state_before_it(start, archive, size, flush):
+    server = start_with(start, KEPT, config=backups.SERVER_CONFIG)
+    archive.run(server)
+    backups.write(server, ["FLUSHALL", "FORCE"], ["SELECT", 1], ["SET", "other", 1])
+    with server.client() as c:
+        fill(c, size)
+    before = backups.write(server)
+    archive.wait_for(backups.write(server, [flush]))
+    archive.check(before, "--before-flush")
+    with server.client() as c:
+        assert c("SET", "order:0", "newer") == "OK"
+        archive.command("restore", "--before-flush", "--into", "127.0.0.1:%d" % server.port)
+        assert c.pipeline([["GET", "order:0"], ["GET", "cache:1"], ["SELECT", 1], ["GET", "other"]]) == [b"newer", b"1", "OK", b"1"]
+
+
 def test_it_has_the_level_of_the_namespaces_that_it_deletes(start):
     servers = voter_group(start, {**AOF, "namespace": STRONG})
     with servers[0].client() as c:

@@ -5,6 +5,7 @@
 
 #include "persistence/rdb/format.h"
 #include "protocol/base/number.h"
+#include "replication/flush_marks.h"
 
 namespace keel::backup {
 
@@ -18,6 +19,9 @@ StreamItem classify_ping(Bytes text) {
     if (text.starts_with(kTime))
         return {Kind::time_record, std::max<std::int64_t>(parse_integer(text.substr(kTime.size())).value_or(0), 0)};
     if (text.starts_with("keel1 epoch ")) return {Kind::time_record, 0};  // the new primary may not record times
+    if (text.starts_with(repl::kFlushBegins))
+        return {Kind::flush_begins, parse_integer(text.substr(repl::kFlushBegins.size())).value_or(-1)};
+    if (text == repl::kFlushEnds) return {Kind::flush_ends};
     if (text.starts_with(rdb::kSlotMigrationPrefix)) return {.kind = Kind::bookkeeping, .is_migration = true};
     return {rdb::is_part_record(text) ? Kind::write : Kind::transient};
 }

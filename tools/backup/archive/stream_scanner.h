@@ -19,10 +19,12 @@ namespace keel::backup {
 struct StreamItem {
     enum class Kind : std::uint8_t {
         incomplete,
-        line_end,     // a keepalive; not counted in offsets
-        time_mark,    // when the following writes were received; not counted in offsets
-        time_record,  // when they were executed; 0: unknown
-        transient,    // does not belong in an AOF
+        line_end,      // a keepalive; not counted in offsets
+        time_mark,     // when the following writes were received; not counted in offsets
+        time_record,   // when they were executed; 0: unknown
+        transient,     // does not belong in an AOF
+        flush_begins,  // of a partial flush; transient too
+        flush_ends,
         select,
         bookkeeping,  // belongs in an AOF, but changes no key
         write,

@@ -99,8 +99,12 @@ void LogWriter::add_item(const StreamItem& item) {
     } else if (item.kind == Kind::time_record) {
         header_.record_ms = item.number;
         mark_ms_ = 0;
-    } else if (item.kind == Kind::flushall || item.kind == Kind::flushdb) {
-        const std::int64_t database = item.kind == Kind::flushall ? -1 : unit_.database.value_or(header_.database);
+    } else if (item.kind == Kind::flush_ends) {
+        unit_.ends_earlier_flush = true;
+    } else if (item.kind == Kind::flushall || item.kind == Kind::flushdb || item.kind == Kind::flush_begins) {
+        std::int64_t database = item.kind == Kind::flushall ? -1 : unit_.database.value_or(header_.database);
+        if (item.kind == Kind::flush_begins) database = item.number;
+        unit_.has_write = true;  // also for a mark, whose time a restore uses
         unit_.flushed_database = unit_.flushed_database.value_or(database) == database ? database : -1;
     }
 }
@@ -108,7 +112,8 @@ void LogWriter::add_item(const StreamItem& item) {
 void LogWriter::commit_unit() {
     const Unit unit = std::exchange(unit_, {});
     const UnixMs time = header_.record_ms != 0 ? header_.record_ms : mark_ms_;
-    if (unit.flushed_database) header_.flushes.push_back({header_.end_offset, time, *unit.flushed_database});
+    if (unit.flushed_database && !unit.ends_earlier_flush)
+        header_.flushes.push_back({header_.end_offset, time, *unit.flushed_database});
     committed_bytes_ = payload_bytes();
     header_.end_offset += unit.stream_bytes;
     header_.database = unit.database.value_or(header_.database);

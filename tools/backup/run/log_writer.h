@@ -58,6 +58,7 @@ class LogWriter {
         std::int64_t stream_bytes = 0;
         std::optional<std::int64_t> database;
         std::optional<std::int64_t> flushed_database;
+        bool ends_earlier_flush = false;
         bool has_write = false;
         bool is_migration = false;
     };
