@@ -238,6 +238,10 @@ std::string save_unbuilt_fields(const Index& index) {
     return value;
 }
 
+std::string unbuilt_fields_record(const Index& index) {
+    return std::string{kUnbuiltField} + " " + save_unbuilt_fields(index);
+}
+
 std::vector<std::string> save_unbuilt_fields(const Keyspace& keyspace) {
     std::vector<std::string> values;
     for (const std::shared_ptr<Index>& index : keyspace.search->all()) {

@@ -72,6 +72,8 @@ struct SavedIndex {
 [[nodiscard]] std::vector<std::string> save_unbuilt_fields(const Keyspace& keyspace);
 // Such a value, also if all fields are built.
 [[nodiscard]] std::string save_unbuilt_fields(const Index& index);
+// The same as the argument of a PING.
+[[nodiscard]] std::string unbuilt_fields_record(const Index& index);
 // The values of kDictionaryField.
 [[nodiscard]] std::vector<std::string> save_dictionaries(const Keyspace& keyspace);
 void load_dictionary(Catalog& catalog, const Database& db, const SavedIndex& saved);

@@ -125,15 +125,28 @@ void SearchService::pace_writers() {
         is_long && catalog_->delays_writers(deps_.memory_limit.evictor().free_bytes(), maxmemory));
 }
 
+bool SearchService::cannot_evict() const {
+    const Evictor& evictor = deps_.memory_limit.evictor();
+    const bool is_eviction_paused = evictor.may_evict() && !deps_.own_writes.allows(OwnWrite::eviction);
+    return evictor.over_limit() && deps_.memory_limit.exceeded() && !deps_.memory_limit.is_evicting() &&
+           !is_eviction_paused && !evictor.waits_for_background();
+}
+
 // Returns whether it has written something.
 bool SearchService::announce_unbuilt_fields() {
     if (!catalog_->has_unannounced() || !deps_.own_writes.allows(OwnWrite::ordinary)) return false;
+    // A promoted replica has built its fields without a limit.
+    const Evictor& evictor = deps_.memory_limit.evictor();
+    if (evictor.over_limit() &&
+        evictor.excess_bytes() > search::Catalog::margin_bytes(deps_.settings.memory.max_bytes)) {
+        if (!cannot_evict()) return false;
+        catalog_->abandon_unconfirmed();
+    }
     const std::vector<std::shared_ptr<search::Index>> indexes = catalog_->take_unannounced();
     for (const std::shared_ptr<search::Index>& index : indexes) {
         const OwnWriteScope scope{deps_.own_writes, OwnWrite::ordinary};
         deps_.effects.count(1);
-        deps_.effects.replicate_as(
-            0, {"PING", std::string{search::kUnbuiltField} + " " + search::save_unbuilt_fields(*index)});
+        deps_.effects.replicate_as(0, {"PING", search::unbuilt_fields_record(*index)});
     }
     return !indexes.empty();
 }
@@ -141,10 +154,7 @@ bool SearchService::announce_unbuilt_fields() {
 bool SearchService::work() {
     if (deps_.loading.active()) return false;
     if (!catalog_->has_work()) return announce_unbuilt_fields();
-    const Evictor& evictor = deps_.memory_limit.evictor();
-    const bool is_eviction_paused = evictor.may_evict() && !deps_.own_writes.allows(OwnWrite::eviction);
-    has_eviction_failed_ = evictor.over_limit() && deps_.memory_limit.exceeded() && !deps_.memory_limit.is_evicting() &&
-                           !is_eviction_paused && !evictor.waits_for_background();
+    has_eviction_failed_ = cannot_evict();
     pacer_.run([this] {
         const search::Progress progress = catalog_->step();
         is_waiting_ = progress == search::Progress::waiting;

@@ -73,6 +73,7 @@ class SearchService final : public Service {
     [[nodiscard]] search::MemoryState memory_state() const;
     [[nodiscard]] search::MemoryState margin_state() const;
     [[nodiscard]] std::size_t free_bytes() const;
+    [[nodiscard]] bool cannot_evict() const;
     bool announce_unbuilt_fields();
     void pace_writers();
     void drop_if_idle(search::Index& index);

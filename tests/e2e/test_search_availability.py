@@ -115,6 +115,30 @@ def test_a_replica_abandons_a_field_with_its_primary(start, joins):
             wait_for(lambda: r("FT.SEARCH", "i", query, "LIMIT", 0, 0) == [2], 60)
 
 
+def test_a_restart_right_after_the_change_does_not_take_the_field_for_built(start):
+    server = start({"appendonly": "yes"})
+    with server.client() as c:
+        limit = fill_for_an_added_field(c)
+        run(c, "FT.ALTER i SCHEMA ADD extra TAG", "CLIENT PAUSE 600000 WRITE")
+    with server.restart(maxmemory=limit).client() as c:
+        assert_abandoned(c, "@extra:{w7x7}")
+
+
+@pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
+def test_a_promoted_replica_abandons_a_field_that_its_primary_had_not_finished(start, policy):
+    query = "@extra:{w7x7}"
+    primary, replica = start({"repl-diskless-sync-delay": 0}), start({"maxmemory-policy": policy})
+    with primary.client() as c, replica.client() as r:
+        run(r, ["CONFIG", "SET", "maxmemory", fill_for_an_added_field(c)], ["REPLICAOF", "127.0.0.1", primary.port])
+        group.linked(replica)
+        wait_until_indexed(r)
+        run(c, "FT.ALTER i SCHEMA ADD extra TAG", "CLIENT PAUSE 600000 WRITE")
+        wait_for(lambda: r("FT.SEARCH", "i", query, "LIMIT", 0, 0) == [1], 60)
+        run(r, "REPLICAOF NO ONE")
+        assert_abandoned(r, query)
+        assert_built_without_the_limit(r, query)
+
+
 def test_a_word_without_a_field_name_reaches_an_added_field_when_it_is_built(start):
     server = start({"appendonly": "yes"})
     with server.client() as c:

@@ -36,6 +36,11 @@ def test_turkish_has_a_dotless_i(c):
     assert [found(c, word) for word in ("ışık", "kırmızı", "KIRMIZI", "istanbul", "İŞİK")] == [[0], [0], [0], [0], [1]]
 
 
+def test_a_final_sigma_matches_its_capital(c):
+    index(c, "οδος", "ΟΔΟΣ", "οδοστρωμα")
+    assert [found(c, word) for word in ("οδος", "ΟΔΟΣ", "ΟΔΟΣ*")] == [[0, 1], [0, 1], [0, 1, 2]]
+
+
 def test_a_parameter_is_split_like_a_document(c):
     index(c, "shoes in red", "COVID-19 tests", "mail ann@example.com", "COVID\\-19", "red hat")
     expected = {"red shoes": [0], "the red": [0, 4], "COVID-19": [1, 3], "ann@example.com": [2], "hat | shoes": [], "-red": [0, 4],

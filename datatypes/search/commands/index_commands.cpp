@@ -94,6 +94,12 @@ Status ft_alter(Context& cx) {
     KEEL_TRY(check_definition_limit(cx, index->definition().prefixes));
     index->extend(std::move(request.definition), !request.skips_scan);
     cx.keyspace.search->schedule(*index);
+    // In one transaction, so that a restart cannot take the fields for built. A cluster propagates records instead.
+    if (cx.shards == nullptr && !cx.args.logged() && index->refresh().unbuilt() != UnbuiltFields{}) {
+        cx.effects.replicate_words(cx.db().index(), cx.args.words(), nullptr);
+        for (const std::shared_ptr<Index>& changed : cx.keyspace.search->take_unannounced())
+            cx.effects.replicate_as(cx.db().index(), {"PING", unbuilt_fields_record(*changed)});
+    }
     return reply_changed(cx);
 }
 

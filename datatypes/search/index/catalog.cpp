@@ -274,6 +274,13 @@ std::vector<std::shared_ptr<Index>> Catalog::take_unannounced() {
     return found;
 }
 
+void Catalog::abandon_unconfirmed() {
+    for (const std::shared_ptr<Index>& index : all()) {
+        index->refresh_.abandon_unconfirmed(free_bytes());
+        schedule(*index);
+    }
+}
+
 Progress Catalog::step() {
     if (has_stale_filters_) update_filters();
     KEEL_DCHECK(!groups_.empty() || busy_.empty());  // invariant 1

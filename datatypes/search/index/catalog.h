@@ -99,6 +99,8 @@ class Catalog final : private KeyObserver {
     void start_fitting_builds(std::size_t unused_bytes, bool may_replace_vectors);
     // The indexes whose UnbuiltFields the AOF and the replicas lack. The caller sends them.
     [[nodiscard]] std::vector<std::shared_ptr<Index>> take_unannounced();
+    // Before that call, if the memory is exhausted: see Refresh::abandon_unconfirmed().
+    void abandon_unconfirmed();
     // Whether there may be one.
     [[nodiscard]] bool has_unannounced() const { return has_unannounced_; }
 

@@ -15,7 +15,11 @@ bool Refresh::is_building() const {
 bool Refresh::is_first_build() const { return index_.is_scanning() && !owns_scan_; }
 bool Refresh::is_unfinished() const { return is_abandoned() || is_building(); }
 bool Refresh::awaits_memory() const { return abandoned_.needed_bytes != 0 && first_incomplete() == abandoned_.first; }
-bool Refresh::can_resume() const { return is_abandoned() && abandoned_.needed_bytes == 0 && !index_.is_scanning(); }
+
+// Fields that are still being built would count as a part of the next attempt, and be abandoned with it.
+bool Refresh::can_resume() const {
+    return is_abandoned() && abandoned_.needed_bytes == 0 && !index_.is_scanning() && !is_building();
+}
 
 bool Refresh::has_text_from(FieldId first) const {
     const std::vector<FieldId>& text_fields = index_.schema()->text_fields();
@@ -73,7 +77,7 @@ void Refresh::start_if_fitting(std::size_t free_bytes, bool may_replace_vectors)
     if (index_.is_scanning()) return;
     if (is_abandoned()) {
         if (can_resume()) return resume();
-        if (free_bytes < abandoned_.needed_bytes) return;
+        if (free_bytes < abandoned_.needed_bytes || is_building()) return;
         log_notice("There is now enough memory to build the added fields of the search index {}",
                    user_data(keel::quoted(index_.definition().name)));
         return resume();
@@ -109,7 +113,6 @@ void Refresh::end_scan() {
 }
 
 void Refresh::abandon(std::size_t free_bytes) {
-    constexpr std::size_t kMarginBytes = std::size_t{1} << 20;
     constexpr double kMinShare = 0.01;
     owed_steps_ = 0;
     Contents& contents = *index_.contents_;
@@ -128,16 +131,32 @@ void Refresh::abandon(std::size_t free_bytes) {
     const std::size_t added = std::max(contents.memory(), bytes_before_) - bytes_before_;
     const double projected = static_cast<double>(added) / std::max(index_.scanned_share(), kMinShare);
     const std::size_t needed_bytes =
-        std::max(static_cast<std::size_t>(projected), 2 * (added + free_bytes)) + kMarginBytes;
-    log_warning(
-        "The fields that were added to the search index {} do not fit in maxmemory. Its other fields keep working, "
-        "and the build starts again when {} bytes are free",
-        user_data(keel::quoted(index_.definition().name)), needed_bytes);
+        report_abandoned(std::max(static_cast<std::size_t>(projected), 2 * (added + free_bytes)));
     announced = {};  // a replica may have begun this attempt too
     if (!builds_all) return leave_out({first_incomplete_, needed_bytes}, /*continues_scan=*/false);
     // A scan could not remove their words, because it waits for memory itself.
     abandoned_ = {std::exchange(first_added_, kMaxFields), needed_bytes};
+    const bool was_replayed = index_.is_scan_replayed_;
     index_.postpone_build(/*frees_contents=*/true);
+    index_.is_scan_replayed_ = was_replayed;
+}
+
+void Refresh::abandon_unconfirmed(std::size_t free_bytes) {
+    if (announced.first >= complete_fields() || announced.needed_bytes != 0 || index_.is_scanning()) return;
+    index_.interrupt_readers();
+    index_.finish_job();
+    const std::size_t added = std::max(index_.contents().memory(), bytes_before_) - bytes_before_;
+    leave_out({announced.first, report_abandoned(2 * (added + free_bytes))}, /*continues_scan=*/false);
+}
+
+// Returns the free memory that the next attempt needs.
+std::size_t Refresh::report_abandoned(std::size_t estimated_bytes) const {
+    constexpr std::size_t kMarginBytes = std::size_t{1} << 20;
+    log_warning(
+        "The fields that were added to the search index {} do not fit in maxmemory. Its other fields keep working, "
+        "and the build starts again when {} bytes are free",
+        user_data(keel::quoted(index_.definition().name)), estimated_bytes + kMarginBytes);
+    return estimated_bytes + kMarginBytes;
 }
 
 void Refresh::leave_out(const UnbuiltFields& fields, bool continues_scan) {

@@ -60,6 +60,8 @@ class Refresh {
     void start_if_fitting(std::size_t free_bytes, bool may_replace_vectors);
     // Frees what it has added, as far as that is not complete.
     void abandon(std::size_t free_bytes);
+    // The same for fields that are complete here, but not announced as built, as after a failover.
+    void abandon_unconfirmed(std::size_t free_bytes);
     // The whole index is built again.
     void reset();
     void resume() { begin(/*adds_keys=*/true); }
@@ -90,6 +92,7 @@ class Refresh {
     [[nodiscard]] FieldId first_incomplete() const;
     void begin(bool adds_keys);
     void leave_out(const UnbuiltFields& fields, bool continues_scan);
+    [[nodiscard]] std::size_t report_abandoned(std::size_t estimated_bytes) const;
     void end_scan();
     void replace_vectors(FieldId field, std::size_t free_bytes);
 

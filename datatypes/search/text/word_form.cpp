@@ -35,12 +35,13 @@ Bytes first_valid_part(Bytes text) {
 std::size_t lowercase_codes(std::span<utf8proc_int32_t> codes, bool has_dotless_i) {
     constexpr utf8proc_int32_t kDotAbove = 0x307;
     constexpr utf8proc_int32_t kDotlessI = 0x131;
+    constexpr utf8proc_int32_t kFinalSigma = 0x3C2;  // it shares its capital with the next letter
     std::size_t size = 0;
     for (std::size_t at = 0; at < codes.size(); ++at) {
         const utf8proc_int32_t code = codes[at];
         const utf8proc_int32_t next = at + 1 < codes.size() ? codes[at + 1] : 0;
         const bool is_dotless = code == 'I' && has_dotless_i && utf8proc_get_property(next)->combining_class == 0;
-        codes[size++] = is_dotless ? kDotlessI : utf8proc_tolower(code);
+        codes[size++] = is_dotless ? kDotlessI : code == kFinalSigma ? kFinalSigma + 1 : utf8proc_tolower(code);
         if (code == 'I' && next == kDotAbove) ++at;
     }
     return size;
