@@ -97,6 +97,7 @@ void ClientSet::pushed_to(Session& session) {
 void ClientSet::wake(Session& session) {
     Connection& connection = connection_of(session);
     const bool has_late_reply = session.parked == Parked::no;
+    connection.has_waited = true;
     if (has_late_reply && session.has_ceiling) [[unlikely]]
         shares_.charge_late_reply(session);
     if (!has_late_reply || session.output.bytes() < limits_.high_water(connection)) return run_queue_.wake(connection);

@@ -96,10 +96,13 @@ class ClientSet final : public Sessions {
     // Closes a throttled client that has hung up, and drops its requests. Such clients would otherwise fill
     // `maxclients` if their user times out and reconnects.
     void close_abandoned();
-    // For the session of a connection: whether its client has closed it, and whether its input waits for the event loop.
-    [[nodiscard]] static bool has_hung_up(const Session& session) {
-        return static_cast<const Connection&>(session).hung_up || session.ended;
+    // Whether the session's client has closed its connection, and may have done so long before the current request runs.
+    [[nodiscard]] static bool has_left_while_waiting(const Session& session) {
+        if (session.share.of == nullptr) return false;
+        const auto& connection = static_cast<const Connection&>(session);
+        return session.is_unreachable || (connection.has_waited && (connection.hung_up || session.ended));
     }
+    // For the session of a connection: whether its input waits for the event loop.
     [[nodiscard]] static bool is_queued(const Session& session) { return static_cast<const Connection&>(session).resumed; }
 
     // ---- Sessions ----

@@ -67,14 +67,12 @@ void Share::charge(const UserUsage& cost, std::int64_t now_us) {
     may_be_in_debt_ = debt_end_us() > now;
 }
 
-bool Share::must_wait(const Session& session, const Call& call, std::int64_t allowed_debt_us) {
-    if (!may_be_in_debt_) return false;
-    const double debt_us = debt_end_us() - static_cast<double>(all_.clock_.steady_us());
-    may_be_in_debt_ = debt_us > 0;
-    return debt_us > static_cast<double>(allowed_debt_us) && !never_waits(session, call);
+bool Share::must_wait(const Session& session, const Call& call) {
+    may_be_in_debt_ = may_be_in_debt_ && debt_end_us() > static_cast<double>(all_.clock_.steady_us());
+    return may_be_in_debt_ && !never_waits(session, call);
 }
 
-void Share::park(Session& session) {
+void Share::park(Session& session, bool misses_turn) {
     if (waiting_.empty()) {
         waiting_since_us_ = all_.clock_.steady_us();
         if (throttled_until_us_ == 0 || waiting_since_us_ - throttled_until_us_ > kThrottleGapUs)
@@ -82,6 +80,7 @@ void Share::park(Session& session) {
         all_.throttled_.push_back(this);
     }
     if (session.share.ticket == 0) session.share.ticket = ++all_.last_ticket_;
+    if (misses_turn && owed_ticket_ == 0) owed_ticket_ = session.share.ticket;
     waiting_.emplace(session.share.ticket, session.id);
     wake_count_ = std::max<std::size_t>(wake_count_ / 2, 1);
     session.parked = Parked::throttled;
@@ -112,6 +111,7 @@ void Shares::set_limits(const UserLimits& limits) {
         has_ceilings_ = has_ceilings_ || limit.has_ceiling();
         if (std::exchange(share.limit_, limit) == limit) continue;
         share.used_until_us_ = {};  // a debt was measured at the old rate
+        share.owed_ticket_ = 0;
         while (!share.waiting_.empty()) wake_first(share, clock_.steady_us());
     }
     sessions_.each([](Session& session) {
@@ -150,6 +150,7 @@ void Shares::release(Session& session) {
     session.has_ceiling = false;
     if (share == nullptr || share == &unauthenticated_) return;
     share->usage_.add_difference(session.share.counted, before);
+    if (share->owes_turn_to(session)) share->owed_ticket_ = 0;
     if (const std::uint64_t ticket = std::exchange(session.share.ticket, 0); ticket != 0) {
         share->remove_waiter(ticket, clock_.steady_us());
         if (session.parked == Parked::throttled && !session.closing) sessions_.wake(session);
@@ -171,6 +172,7 @@ void Shares::charge(Session& session, const Call& call, std::uint64_t reply_byte
     UserUsage cost = take_uncharged(session, reply_bytes);
     cost.requests = 1;
     cost.bytes_in = call.request_bytes;
+    if (session.share.of->owes_turn_to(session)) session.share.of->owed_ticket_ = 0;
     session.share.ticket = 0;
     const bool was_dropped = session.is_unreachable && call.command != nullptr && call.command->is(Flag::readonly);
     if (!was_dropped && !never_waits(session, call)) session.share.of->charge(cost, clock_.steady_us());

@@ -44,9 +44,13 @@ class Share {
     [[nodiscard]] const UserLimit& limit() const { return limit_; }
     // As of the last charge. If true, must_wait() decides.
     [[nodiscard]] bool may_be_in_debt() const { return may_be_in_debt_; }
-    [[nodiscard]] bool must_wait(const Session& session, const Call& call, std::int64_t allowed_debt_us = 0);
+    [[nodiscard]] bool must_wait(const Session& session, const Call& call);
     // Until it is the session's turn, and the debt is paid.
-    void park(Session& session);
+    void park(Session& session, bool misses_turn);
+    // One request at a time that has missed its turn for a sliced command may take the next one despite a debt.
+    [[nodiscard]] bool owes_turn_to(const Session& session) const {
+        return owed_ticket_ != 0 && owed_ticket_ == session.share.ticket;
+    }
 
     // The time that it has used while others were waiting, divided by its weight. The RunQueue keeps it.
     std::uint64_t virtual_ns = 0;
@@ -64,6 +68,7 @@ class Share {
     bool may_be_in_debt_ = false;
     std::map<std::uint64_t, std::uint64_t> waiting_;  // session ids, by ticket
     std::size_t wake_count_ = 1;                      // doubles until the share is in debt again
+    std::uint64_t owed_ticket_ = 0;
     std::int64_t waiting_since_us_ = 0;
     std::int64_t throttled_since_us_ = 0;  // with interruptions of under a second
     std::int64_t throttled_until_us_ = 0;  // when `waiting_` last became empty; 0: never

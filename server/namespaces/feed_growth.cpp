@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "server/namespaces/feed_growth.h"
 
+#include <absl/container/btree_set.h>
+
 #include <algorithm>
 #include <string>
 
@@ -95,6 +97,22 @@ bool may_unshape(const Keyspace& keyspace, const Footprint::Step& step) {
 bool may_unshape(const Keyspace& keyspace, Footprint& footprint) {
     if (hash::shape_table.size() == 0 || !has(footprint.flags(), Flag::write)) return false;
     return std::ranges::any_of(footprint.steps(), [&](const auto& step) { return may_unshape(keyspace, step); });
+}
+
+std::uint64_t bytes_to_unshape(const Keyspace& keyspace, Footprint& footprint) {
+    constexpr std::size_t kBytesPerField = 8;
+    if (!may_unshape(keyspace, footprint)) return 0;
+    absl::btree_set<const Entry*> counted;
+    std::uint64_t bytes = 0;
+    for (const Footprint::Step& step : footprint.steps()) {
+        if (!may_unshape(keyspace, step)) continue;
+        const Bytes key = step.call->words[1];
+        const Entry* const entry = keyspace.db(step.db).table().find(key, hash_key(key));
+        if (!counted.insert(entry).second) continue;
+        const hash::Shape& shape = hash::shape_of(hash::HashView{entry->value()}.list());
+        bytes += shape.encoded_names().size() + kBytesPerField * shape.size();
+    }
+    return bytes;
 }
 
 bool may_add_data(Footprint& footprint, const SettingsView& settings) {

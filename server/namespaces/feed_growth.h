@@ -43,6 +43,8 @@ enum class FeedGrowth : std::uint8_t {
 // That can multiply its size, so such a write evicts at a limit, and gets OOM far above it.
 [[nodiscard]] bool may_unshape(const Keyspace& keyspace, const Footprint::Step& step);
 [[nodiscard]] bool may_unshape(const Keyspace& keyspace, Footprint& footprint);
+// About how much those hashes grow, if each also gets an expiry time for a field.
+[[nodiscard]] std::uint64_t bytes_to_unshape(const Keyspace& keyspace, Footprint& footprint);
 
 // Whether the request does more than remove and acknowledge, with or without a feed.
 [[nodiscard]] bool may_add_data(Footprint& footprint, const SettingsView& settings);

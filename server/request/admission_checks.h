@@ -99,30 +99,39 @@ struct Authentication {
     }
 };
 
+inline constexpr ErrorText kDisconnected{"ERR The client has disconnected"};
+
 // A request over a ceiling waits. An error would let later writes of a pipeline overtake it.
 struct UserCeiling {
     static constexpr Origin kOrigins = Origin::client;
     static bool is_active(const auto& /*server*/, const Session& session) { return session.has_ceiling; }
     static bool passes_simple(auto& /*server*/, const Session& session, const Call& /*call*/) {
-        return !session.share.of->may_be_in_debt() && session.share.ticket == 0;
+        return !session.share.of->may_be_in_debt();
     }
     template <Origin>
     static Verdict check(auto& server, Session& session, Request& request) {
-        static constexpr ErrorText kAbandonedRead{"ERR The client has disconnected"};
-        // The user's other connections keep it slightly in debt, so a sliced command would miss each of its turns.
-        constexpr std::int64_t kDebtInTurnUs = 100'000;
         const Call& call = request.call();
-        if (session.share.is_shard_link) return Verdict::pass;
-        // Without the ceiling it would have blocked, and ended with its connection. Now it could pop a later element.
-        const bool may_block = call.command != nullptr && call.command->is(Flag::blocking) && !session.in_transaction();
-        if (may_block && session.share.ticket != 0 && server.clients.has_hung_up(session))
-            return request.refuse(kAbandonedRead);
-        if (!session.share.of->must_wait(session, call, server.precomputations.has_turn(session) ? kDebtInTurnUs : 0))
-            return Verdict::pass;
+        Share& share = *session.share.of;
+        if (session.share.is_shard_link || !share.must_wait(session, call)) return Verdict::pass;
+        // The user's other connections keep it in debt, so a sliced command would miss each of its turns.
+        const bool has_turn = server.precomputations.has_turn(session);
+        if (has_turn && share.owes_turn_to(session)) return Verdict::pass;
         const bool is_read = call.command != nullptr && call.command->is(Flag::readonly) && !session.in_transaction();
-        if (session.is_unreachable && is_read) return request.refuse(kAbandonedRead);
-        session.share.of->park(session);
+        if (session.is_unreachable && is_read) return request.refuse(kDisconnected);
+        share.park(session, /*misses_turn=*/has_turn);
         return Verdict::wait;
+    }
+};
+
+// Without the wait, the command would have blocked, and ended with its connection. Now it could take a later element.
+struct DepartedClient {
+    static constexpr Origin kOrigins = Origin::client;
+    static bool applies_to(const Call& call) { return call.command->is(Flag::blocking); }
+    template <Origin>
+    static Verdict check(auto& server, Session& session, Request& request) {
+        const bool may_pop = request.command().is(Flag::write) && !session.in_transaction();
+        return may_pop && server.clients.has_left_while_waiting(session) ? request.refuse(kDisconnected)
+                                                                         : Verdict::pass;
     }
 };
 
@@ -477,10 +486,22 @@ struct MaxMemory {
         return refuses ? request.refuse(errors::kOom) : Verdict::pass;
     }
 
+    // No command of a transaction is refused for `maxmemory`, so EXEC is.
+    static bool unshapes_beyond_limit(auto& server, const Session& session, Request& request) {
+        if (session.is_obeyed || !session.in_transaction() || request.footprint.is_queued()) return false;
+        const std::uint64_t bytes = bytes_to_unshape(server.keyspace, request.footprint);
+        if (bytes <= max_promotion_excess(server.settings)) return false;
+        return bytes > PoolRoom::free_bytes_for_write() ||
+               (!server.evictor.may_evict() &&
+                bytes - max_promotion_excess(server.settings) > server.evictor.free_bytes());
+    }
+
     template <Origin kOrigin>
     static Verdict check(auto& server, Session& session, Request& request) {
         if (kOrigin == Origin::script) return check_script(server, request);
         if (kOrigin == Origin::exec) return check_queued(server, request);
+        if (request.call().words.size() == 1 && unshapes_beyond_limit(server, session, request)) [[unlikely]]
+            return request.refuse(errors::kOom);
         if (passes_simple(server, session, request.call())) return Verdict::pass;
         const Verdict verdict = make_room<kOrigin>(server, session, request);
         const bool is_too_large = verdict == Verdict::pass && !session.is_obeyed && request.command().is(Flag::write) &&

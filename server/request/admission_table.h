@@ -102,7 +102,7 @@ using Checks =
     Table<ListeningPort,   // before all errors, as a session that is being moved must get none
           Authentication,  // early, so that an unauthenticated client cannot learn which commands exist
           UserCeiling,     // before the refusals, which take time too
-          Syntax, ProtectedCommand, OpenTransaction, StaleReplicaInScript, Permissions, ReadOnlyScript,
+          Syntax, ProtectedCommand, OpenTransaction, StaleReplicaInScript, Permissions, ReadOnlyScript, DepartedClient,
           LockedKeys,  // before the slot: a request for a locked key must not be redirected either
           KeysBeingRead,
           NamespaceLevel,  // before the slot, because ASK is a read at that level

@@ -285,3 +285,17 @@ def test_hashes_that_lose_their_shape_stay_near_the_limit(start, limit, command)
         replies = c.pipeline([command, "h:%d" % i, *options, *rng.sample(names, 4)] for i in range(count))
         assert not isinstance(replies[0], Error) and replies[-1].code == "OOM"
         assert int(info_of(c, "memory")["used_memory_dataset"]) < 14 << 20 and c("DEL", "h:%d" % (count - 1)) == 1
+
+
+@pytest.mark.parametrize("limit", [{"maxmemory": "12mb"}, {"memory-limit": "64mb", "maxmemory": "auto", "maxmemory-policy": "allkeys-lru"}],
+                         ids=["noeviction", "memory-limit"])
+def test_a_transaction_is_refused_if_its_hashes_would_not_fit_without_their_shape(start, limit):
+    names = ["customer_profile_attribute_%02d" % i for i in range(60)]
+    with start(limit).client() as c:
+        c("HSET", "h", *(word for name in names for word in (name, 1)))
+        c("EVAL", "for i = 1, 30000 do redis.call('HSET', i, unpack(redis.call('HGETALL', 'h'))) end", 0)
+
+        def expire(keys):
+            return c.pipeline([["MULTI"], *(["HEXPIRE", key, 9999, "FIELDS", 1, names[0]] for key in keys), ["EXEC"]])[-1]
+        assert "OOM" in expire(range(1, 30001)) and c("HTTL", 1, "FIELDS", 1, names[0]) == [-1]
+        assert len(expire([30000] * 5000)) == 5000

@@ -181,18 +181,51 @@ def test_throttled_clients_that_have_gone_do_not_fill_maxclients(start, threads)
         assert refused.read() == TOO_MANY
 
 
-def test_a_blocking_command_of_a_client_that_has_gone_pops_nothing(start):
+@pytest.mark.parametrize("before", [b"", encode("SET", "heartbeat", 1)], ids=["alone", "after a write"])
+@pytest.mark.parametrize("new_limit", ["app requests 1000", "app"])
+def test_a_blocking_command_of_a_client_that_has_gone_pops_nothing(start, before, new_limit):
     server = start(USERS)
     with server.client() as c:
         app = login(server)
         block_user(c, app)
-        app.send("BRPOP", "jobs", 0)
+        app.socket.sendall(before + encode("BRPOP", "jobs", 0))
         wait_until_throttled(c)
         app.close()
         server.wait_until_idle()
-        assert c("LPUSH", "jobs", "job") == 1 and c("CONFIG", "SET", "user-limit", "app requests 1000") == "OK"
+        assert c("LPUSH", "jobs", "job") == 1 and c("CONFIG", "SET", "user-limit", new_limit) == "OK"
         wait_for(lambda: usage(c)["connections"] == 0)
         assert c("LLEN", "jobs") == 1
+
+
+def test_nor_does_one_that_follows_a_sliced_command(start):
+    server = start(USERS)
+    with server.client() as c:
+        c("EVAL", "for i = 1, 20000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        set_delay(c, HOLD_US)
+        app = login(server)
+        app.socket.sendall(encode("SUNIONSTORE", "copy", "big") + encode("BRPOP", "jobs", 0))
+        server.wait_until_idle()
+        app.close()
+        server.wait_until_idle()
+        assert c("LPUSH", "jobs", "job") == 1
+        set_delay(c, 0)
+        wait_for(lambda: usage(c)["connections"] == 0)
+        assert c("LLEN", "jobs") == 1
+
+
+def test_a_sliced_command_ends_while_its_user_stays_in_debt(start):
+    server = start({**USERS, "user-limit": "app bandwidth 200kb"})
+    with server.client() as c:
+        c("EVAL", "for i = 1, 30000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        c("SET", "text", "x" * 50_000)
+        app, readers, others = login(server), [login(server) for _ in range(3)], [login(server, "other") for _ in range(2)]
+        for reader in readers:
+            reader.socket.sendall(encode("GET", "text") * 40)  # 30 seconds in all
+        for other in others:
+            other.socket.sendall(encode("SUNIONSTORE", "theirs", "big") * 5000)
+        wait_until_throttled(c, 3)
+        assert app("SUNIONSTORE", "copy", "big") == 30000
+        assert usage(c)["requests"] < 60
 
 
 def test_users_take_turns_with_their_sliced_commands(start):

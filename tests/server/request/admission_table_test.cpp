@@ -23,7 +23,7 @@ struct FakeParts {
     [[nodiscard]] static bool is_offset_frozen() { return false; }
     [[nodiscard]] bool active() const { return is_on; }
     // ClientSet, Precomputations
-    [[nodiscard]] static bool has_hung_up(const Session& /*session*/) { return false; }
+    [[nodiscard]] static bool has_left_while_waiting(const Session& /*session*/) { return false; }
     [[nodiscard]] static bool has_turn(const Session& /*session*/) { return false; }
     // Snapshots, AppendLog, AuditLog, Migrations, WriteGate
     [[nodiscard]] bool refuses_writes() const { return is_on; }
@@ -43,6 +43,7 @@ struct FakeParts {
     // Evictor, MemoryLimit, Compaction, Reclaimer, Dispatcher
     [[nodiscard]] bool over_limit() const { return is_on; }
     [[nodiscard]] static std::uint64_t excess_bytes() { return 0; }
+    [[nodiscard]] static std::uint64_t free_bytes() { return 0; }
     [[nodiscard]] static bool may_evict() { return false; }
     [[nodiscard]] static bool catching_up() { return false; }
     [[nodiscard]] static bool delays_writers() { return false; }
