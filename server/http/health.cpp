@@ -180,6 +180,11 @@ void check_memory(const Server& server, Problems& out) {
 }
 
 void check_search_indexes(const Server& server, Problems& out) {
+    if (const std::size_t count = server.search->count_lacking_memory(); count != 0) {
+        out.push_back({"indexes_lack_memory", kWarning,
+                       fmt::format("{} of the search indexes cannot be built completely, so queries get OOM.", count),
+                       "Raise maxmemory, or delete data. FT.INFO shows 'OOM failure' for these indexes."});
+    }
     const std::size_t count = server.search->unsupported_count();
     if (count == 0) return;
     out.push_back({"unsupported_indexes", kWarning,

@@ -70,6 +70,13 @@ std::uint64_t SearchService::pool_bytes() const { return catalog_->uncounted_byt
 std::size_t SearchService::unsupported_count() const { return catalog_->unsupported().all().size(); }
 void SearchService::reset_counters() { catalog_->counters = {}; }
 
+std::size_t SearchService::count_lacking_memory() const {
+    const bool is_exhausted = memory_state() == search::MemoryState::exhausted;
+    return static_cast<std::size_t>(std::ranges::count_if(catalog_->all(), [&](const auto& index) {
+        return index->refresh().awaits_memory() || (is_exhausted && (index->is_scanning() || index->awaits_room()));
+    }));
+}
+
 void SearchService::report(MetricSink& out) const {
     const search::Catalog::Totals totals = catalog_->totals();
     out.field("search_number_of_indexes", totals.indexes);

@@ -57,6 +57,8 @@ class SearchService final : public Service {
     void join_cluster(const ClusterDependencies& deps, FanoutService& fanout);
 
     [[nodiscard]] std::size_t unsupported_count() const;
+    // The indexes that refuse some or all queries until there is free memory.
+    [[nodiscard]] std::size_t count_lacking_memory() const;
     // For INFO search.
     void report(MetricSink& out) const;
 

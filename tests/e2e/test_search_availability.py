@@ -7,6 +7,7 @@ import struct
 import pytest
 
 import group
+import metrics_port
 from indexes import CREATE, count, documents, metric, run, vector, wait_until_indexed
 from keel import keel_only, wait_for
 from levels import code
@@ -40,17 +41,18 @@ def test_old_fields_answer_during_the_scan(c, change, new_query):
 
 @pytest.mark.parametrize("kind, new_query", [("TAG", "@extra:{w7x7}"), ("TEXT", "@extra:w7x7")])
 def test_a_field_that_does_not_fit_is_abandoned_and_built_later(start, kind, new_query):
-    server = start()
+    server = start(metrics_port.monitored())
     with server.client() as c:
         run(c, CREATE, *documents(SIZE), *extra_words(SIZE))
         wait_until_indexed(c)
         run(c, ["CONFIG", "SET", "maxmemory", stat(c, "used_memory") + 4 * MB], "FT.ALTER i SCHEMA ADD extra " + kind)
         assert code(c("FT.SEARCH", "i", new_query)) == "OOM"
-        assert "do not fit in maxmemory" in server.log()
+        assert "do not fit in maxmemory" in server.log() and "indexes_lack_memory" in metrics_port.problems(server)
         wait_for(lambda: c("HSET", "doc:new", "n", 5, "extra", "w7x7") == 2)
         assert (count(c, "@n:[5 5]"), count(c, "@t:word5")) == (2, 1)
         run(c, "CONFIG SET maxmemory 0")
         wait_for(lambda: c("FT.SEARCH", "i", new_query, "LIMIT", 0, 0) == [2], 60)
+        assert "indexes_lack_memory" not in metrics_port.problems(server)
 
 
 def fill_for_an_added_field(c):

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "datatypes/search/index/index.h"
 
+#include <fmt/core.h>
 #include <xxhash.h>
 
 #include "datatypes/cold/store.h"
