@@ -26,13 +26,19 @@ inline constexpr std::int32_t kStrictKeepDataS = 1'000'000'000;
     return {};
 }
 
+// An AOF that was written anew since the start may have been enabled only after a restart from a snapshot.
+[[nodiscard]] inline bool may_have_started_without_aof(Bytes aof_enabled, Bytes aof_rewrites) {
+    return aof_enabled == "0" || parse_integer(aof_rewrites).value_or(0) != 0;
+}
+
 // Whether a primary without an AOF cannot show that it has the writes up to `own`, as after a restart from a snapshot.
 [[nodiscard]] inline bool may_have_lost_writes(Bytes info, const Position& own) {
     const auto field = [info](Bytes name) { return info_field(info, name); };
     const auto reaches = [&](Bytes name, std::uint64_t offset) {
         return std::cmp_greater_equal(parse_integer(field(name)).value_or(-1), offset);
     };
-    if (field("role") != "master" || field("aof_enabled") != "0") return false;
+    if (field("role") != "master" || !may_have_started_without_aof(field("aof_enabled"), field("aof_rewrites")))
+        return false;
     if (field("master_replid") == own.id) return !reaches("master_repl_offset", own.offset);
     return field("master_replid2") != own.id || !reaches("second_repl_offset", own.offset + 1);
 }

@@ -116,6 +116,10 @@ Result<Ran> PartialFlushes::admit(Session& session, const Call& call) {
 
     abort_slot_migrations();
     kept_ = kept_namespaces();
+    const int flushed = call.command->is(Flag::all_dbs) ? -1 : session.db_index;
+    // A backup must not take a half-swept database for the state before a flush.
+    if (!jobs_.contains(flushed) || !jobs_.at(flushed).is_running)
+        unmarked_db_ = unmarked_db_.value_or(flushed) == flushed ? flushed : -1;
     for (const int db : large) {
         Job& job = jobs_[db];
         if (job.sweep == nullptr) job.sweep = make_sweep(server_.keyspace.db(db));
@@ -123,8 +127,6 @@ Result<Ran> PartialFlushes::admit(Session& session, const Call& call) {
         job.is_running = true;
         job.expires_us = kNeverUs;
     }
-    const int flushed = call.command->is(Flag::all_dbs) ? -1 : session.db_index;
-    unmarked_db_ = unmarked_db_.value_or(flushed) == flushed ? flushed : -1;
     set_enabled(true);
     waiting_.push_back(session.id);
     server_.waiters.defer(session, WaitReason::precomputation);

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+import clusters
 import keel
 from keel import keel_only, wait_for
 from migrate_tool import PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, run, start_server
@@ -131,7 +132,50 @@ def test_the_target_of_a_rehearsal_cannot_undo_a_switch(start, method):
 def test_check_reports_a_user_with_other_permissions(start, kind):
     old, new = start_server(start, kind), start_server(start, "keel")
     for server in old, new:
-        assert call(server, "ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@read", "(~log:* +xadd)") == "OK"
+        assert call(server, "ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+get", "+del", "+set", "(~log:* +xadd)") == "OK"
     assert "ACL user" not in run("sync", old, new, "--once", "--method", "scan")
     assert call(new, "ACL", "SETUSER", "app", "allkeys") == "OK"
     assert "the ACL user 'app' has the rules" in run("check", old, new, status=3)
+
+
+@both_methods
+def test_an_aof_that_is_enabled_after_the_crash_does_not_end_the_guard(start, method):
+    old, new = start_server(start, "redis-7.0", SNAPSHOTS), start_server(start, "keel")
+    add_keys(old, "early", 100)
+    assert call(old, "SAVE") == "OK" and call(old, "SET", "early:1", "newer") == "OK"
+    run("sync", old, new, "--once", "--method", method)
+    with keel.stopped(new):
+        crash_and_restart(old)
+        assert call(old, "CONFIG", "SET", "appendonly", "yes") == "OK"
+        wait_for(lambda: old.info("persistence")["aof_rewrite_in_progress"] == "0")
+    assert "--replace" in run("switch", old, new, status=1) and call(new, "GET", "early:1") == b"newer"
+
+
+def restart_node(node):
+    clusters.stop(node)
+    clusters.start_again(node)
+    wait_for(lambda: clusters.is_up(node), 30)
+
+
+def test_a_cluster_that_restarts_from_an_older_snapshot_does_not_take_the_target_along(start):
+    [old], new = clusters.cluster(start, 1, kinds=["redis"], config=SNAPSHOTS), start_server(start, "keel")
+    add_keys(old, "{early}", 100)
+    assert call(old, "SAVE") == "OK" and call(old, "SET", "{early}:1", "newer") == "OK"
+    run("sync", old, new, "--once")
+    restart_node(old)
+    assert "--replace" in run("switch", old, new, status=1) and call(new, "GET", "{early}:1") == b"newer"
+
+
+def test_writes_to_a_cluster_after_its_restart_are_not_deleted(start):
+    old, [new] = start_server(start, "redis-7.0"), clusters.cluster(start, 1, config={"appendonly": "yes"})
+    add_keys(old, "early", 100)
+    run("sync", old, new, "--once")
+    restart_node(new)
+    assert call(new, "SET", "mine", 1) == "OK"
+    assert "clients have written" in run("switch", old, new, status=1) and call(new, "GET", "mine") == b"1"
+
+
+def test_verify_tells_long_json_integers_apart(start):
+    old, new = start_server(start, "keel"), start_server(start, "keel")
+    assert call(old, "JSON.SET", "doc", "$", 2**53) == call(new, "JSON.SET", "doc", "$", 2**53 + 1) == "OK"
+    assert "doc" in run("verify", old, new, status=3)

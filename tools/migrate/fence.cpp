@@ -28,7 +28,7 @@ std::string with_steps(Bytes value, std::int64_t steps) {
 std::string committed_to(Bytes value, const Endpoint& target) {
     constexpr std::uint64_t kTargets = 2000;  // the setting has 31 bits
     const std::string name = target.name();
-    return with_steps(value, 2 + static_cast<std::int64_t>(XXH64(name.data(), name.size(), 0) % kTargets));
+    return with_steps(value, 2 + static_cast<std::int64_t>(XXH3_64bits(name.data(), name.size()) % kTargets));
 }
 
 Result<std::string> require_setting(Node& node, const char* name) {

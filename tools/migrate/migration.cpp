@@ -211,6 +211,8 @@ Status Migration::begin(Method method) {
     if (target_stage.value_or(FenceStage::open) != FenceStage::open) {
         KEEL_TRY(Fence fence, Fence::connect(target));
         KEEL_TRY(fence.lift());
+        if (method == Method::scan)
+            print_warning("the target accepts writes again. Keep its clients away until the switch");
     }
     if (method == Method::replication) return {};
     if (target.kind() == Deployment::Kind::single) {

@@ -49,8 +49,14 @@ std::string permission_rules(Bytes line) {
     for (Bytes rule : client::split(line, " ") | std::views::drop(2)) {
         if (rule.starts_with('(')) rules.push_back(rule.substr(0, 1));
         rule.remove_prefix(rule.starts_with('(') ? 1 : 0);
+        const bool ends_selector = rule.ends_with(')');
+        rule.remove_suffix(ends_selector ? 1 : 0);
         if (!is_password_rule(rule) && !std::ranges::contains(kImplied, rule)) rules.push_back(rule);
+        if (ends_selector) rules.emplace_back(")");
     }
+    // Redis 7.0 lists commands in any order. That is immaterial among rules of one kind.
+    const auto is_same_kind = [](Bytes one, Bytes other) { return one.substr(0, 1) == other.substr(0, 1); };
+    for (auto&& run : rules | std::views::chunk_by(is_same_kind)) std::ranges::sort(run);
     return joined(rules, " ");
 }
 

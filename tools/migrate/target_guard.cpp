@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include "replication/peer_restart.h"
 #include "tools/migrate/command_statistics.h"
 #include "tools/migrate/console.h"
 #include "tools/migrate/key_walk.h"
@@ -14,6 +15,9 @@ namespace {
 // The beginnings of the names of the tool's own writes. The operator may also create search indexes, and move slots.
 constexpr Bytes kOwnWrites = "restore unlink function| ft. migrate cluster| trimslots";
 
+// What a replica also counts for them, and for expiry.
+constexpr Bytes kReplicatedWrites = "del hdel hmset flush pexpireat hpexpireat";
+
 Error would_delete(Bytes cause) {
     return Error{
         fmt::format("{}. To discard the target's data, repeat the command with --replace. To keep it, end the "
@@ -21,13 +25,13 @@ Error would_delete(Bytes cause) {
                     cause, kClaimKey)};
 }
 
-Result<std::int64_t> count_client_writes(Node& node) {
+Result<std::int64_t> count_client_writes(Node& node, Bytes ignored = {}) {
     KEEL_TRY(CommandStatistics statistics, read_command_statistics(node));
     std::int64_t& hmsets = statistics["hmset"].total;
     hmsets -= std::min(hmsets, statistics[kClaimWriteMarker].total);
     std::vector<std::string> names;
     for (const auto& [name, calls] : statistics) {
-        if (!has_listed_prefix(name, kOwnWrites)) names.push_back(name);
+        if (!has_listed_prefix(name, kOwnWrites) && !has_listed_prefix(name, ignored)) names.push_back(name);
     }
     KEEL_TRY(const std::vector<CommandKind> kinds, read_command_kinds(node, names));
     std::int64_t count = 0;
@@ -49,10 +53,13 @@ Status compare_client_writes(Deployment& target, const Baseline& before, const B
     const client::InfoFields current{now.client_writes, " ", '='};
     for (std::size_t shard = 0; shard < target.shards().size(); ++shard) {
         const std::string term = term_of(target, shard);
-        if (!earlier.values.contains(term) && target.kind() != Deployment::Kind::single) continue;
+        std::int64_t count = integer_field(current, term);
+        if (!earlier.values.contains(term) && target.kind() != Deployment::Kind::single) {
+            if (before.client_writes.contains(target.shards()[shard].info.text("run_id"))) continue;
+            KEEL_TRY(count, count_client_writes(target.shards()[shard].node, kReplicatedWrites));
+        }
         // A restart and CONFIG RESETSTAT begin again at 0.
-        if (const std::int64_t count = integer_field(current, term);
-            count != 0 && count != integer_field(earlier, term))
+        if (count != 0 && count != integer_field(earlier, term))
             return would_delete(
                 fmt::format("clients have written to {} before the switch, and copying would undo their writes",
                             target.shards()[shard].node.name()));
@@ -87,11 +94,16 @@ Status check_source_kept_its_data(Deployment& source, Deployment& target, const 
             return would_delete(fmt::format("after a restart or a failover, {} lacks {} of the {} that it has had",
                                             source.shards()[i].node.name(), lost[i], counted(copied[i], "key")));
     }
-    // A value that went back cannot be told from a new write. A group recovers from a replica instead of a snapshot.
-    const client::InfoFields& info = source.first().info;
-    if (source.kind() == Deployment::Kind::single && info.text("aof_enabled") == "0" && copied.front() > 0)
-        return would_delete(fmt::format("{} has restarted without an AOF, so the target may have newer data",
-                                        source.first().node.name()));
+    // A value that went back cannot be told from a new write. A promoted replica has not been loaded from a snapshot.
+    for (std::size_t i = 0; i < copied.size(); ++i) {
+        const Shard& shard = source.shards()[i];
+        const bool was_replica =
+            source.kind() != Deployment::Kind::single && shard.info.text("total_net_repl_input_bytes") != "0";
+        if (is_new(shard) && !was_replica && copied[i] > 0 &&
+            repl::may_have_started_without_aof(shard.info.text("aof_enabled"), shard.info.text("aof_rewrites")))
+            return would_delete(fmt::format(
+                "{} has restarted, possibly without an AOF, so the target may have newer data", shard.node.name()));
+    }
     return {};
 }
 

@@ -87,7 +87,10 @@ std::uint64_t hash_json(Bytes document) {
         } else if (document.starts_with(':') && !open.empty()) {
             path = hash_text(token, open.back().path);
         } else if (first != ',' && first != ':') {
-            const std::optional<double> number = parse_double(token);
+            // A double would round a long integer.
+            constexpr std::size_t kMaxExactDigits = 15;
+            const bool is_long_integer = token.size() > kMaxExactDigits && parse_integer(token).has_value();
+            const std::optional<double> number = is_long_integer ? std::nullopt : parse_double(token);
             sum += number ? hash_text(double_text(*number), path) : hash_text(token, path);
         }
         if ((first == '[' || first == ',') && !open.empty() && open.back().is_array)
