@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "conf/settings/replication.h"
+#include "protocol/base/check.h"
 #include "protocol/base/number.h"
 #include "replication/voter_wire.h"
 
@@ -109,7 +110,9 @@ void PeerTable::update(std::int32_t port) {
         if (entry.address == own_ && entry.last && entry.last->run == run_ && !is_self(*entry.last)) entry.last.reset();
     }
     entries_ = std::move(entries);
-    digest_ = is_configured() ? XXH64(text.data(), text.size(), 0) : 0;
+    const char* const listed = text.data();
+    KEEL_CHECK(listed != nullptr);  // for the analyzer
+    digest_ = is_configured() ? XXH64(listed, text.size(), 0) : 0;
     own_ = is_configured() ? find_own_entry(port) : std::nullopt;
     for (const Entry& entry : entries_) note_member(entry.address);
     if (identity_ == Identity::unknown) identity_ = judge_identity(port);

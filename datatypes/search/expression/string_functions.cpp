@@ -124,7 +124,7 @@ Result<Value> split_string(Operands operands) {
         if (!item.empty()) list.add(Value{item});
         if (list.size() > kMaxSplitItems) return kTooManyItems;
     }
-    return list.finish();  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the value owns the list
+    return list.finish();
 }
 
 // The parser appends the list of all matched terms to the operands.
@@ -136,7 +136,7 @@ Result<Value> limit_matched_terms(Operands operands) {
     for (const Value& term : operands[1].items()) {
         if (static_cast<double>(list.size()) < *limit) list.add(term);
     }
-    return list.finish();  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the value owns the list
+    return list.finish();
 }
 
 constexpr Function kStringFunctions[] = {
