@@ -250,6 +250,8 @@ void GroupSearch::act_as_primary() {
 }
 
 Status GroupSearch::choose_as_primary() {
+    if (node_.voters().has_list() && table().identity() == PeerTable::Identity::copy)
+        return Error{"ERR another server of the group has the same voter file, so this one cannot become its primary"};
     if (!is_needed()) return {};
     const auto* const member =
         find_peer([](const PeerState& one) { return one.role >= Role::member && !one.id.empty(); });

@@ -245,7 +245,8 @@ void Node::restore_divergence(Bytes text) {
 // ---- Replicas of this server
 
 std::string Node::greeting(Replica& replica) {
-    voters_.note_address(replica.voter, {replica.host, replica.port});
+    if (!std::ranges::contains(voters_.acks().copies(), replica.node))
+        voters_.note_address(replica.voter, {replica.host, replica.port});
     if (replica.is_in_formed_group && !replica.voter.empty()) voters_.listless_start().note_claim();
     std::string out;
     if (began_empty_ && !is_replica_ && history_.previous() == nullptr)

@@ -124,6 +124,7 @@ void PeerTable::begin() {
     former_.reset();
     identity_ = Identity::original;
     begun_us_ = clock_.steady_us();
+    begun_epoch_ = record_.epoch;
     if (!is_configured()) return;
     for (const Voter& voter : record_.voters.all) {
         if (voter.id != record_.id) loaded_.push_back(voter.address);

@@ -15,6 +15,7 @@
 //   2. It contacts an address of its voter file that the setting lacks only after a sign that this address belongs to the
 //      listed group. So a group on copied directories never reaches the original one.
 //   3. If two servers with one voter id still reach the primary, it tells the later one that it is a copy (voter_acks.h).
+//      So is a server that finds a primary with its own id.
 //
 // Not here: what a server without a group does with the answers (group_search.h).
 #pragma once
@@ -95,6 +96,10 @@ class PeerTable {
     }
     // By rule 3. It lasts until a restart.
     void note_copy() { identity_ = Identity::copy; }
+    // A server with this voter id leads that epoch, which this process has not led.
+    void note_own_leader(std::uint64_t epoch) {
+        if (epoch > begun_epoch_) note_copy();
+    }
     // Its address in the voter file, while that has to be asked too.
     [[nodiscard]] const Entry* former() const {
         return identity_ == Identity::unknown && former_ ? &*former_ : nullptr;
@@ -145,6 +150,7 @@ class PeerTable {
     std::vector<Address> loaded_;       // of the other voters in the voter file
     std::vector<Address> unconfirmed_;  // of those, by rule 2
     std::int64_t begun_us_ = 0;
+    std::uint64_t begun_epoch_ = 0;  // an earlier process may have led it
 };
 
 }  // namespace keel::repl

@@ -22,6 +22,9 @@ void VoterAcks::begin_epoch(std::uint64_t epoch) {
     has_quorum_ = true;
     last_ack_us_.clear();
     departed_.clear();
+    responsive_since_us_.clear();
+    copies_.clear();
+    last_led_epoch_ = std::max(last_led_epoch_, epoch);
 }
 
 // Invariant 2: a data directory was copied with its voter file.
@@ -47,30 +50,38 @@ void VoterAcks::warn_of_duplicates() {
     }
 }
 
-// The last acknowledgements of a voter that has just moved can arrive after the first ones of its successor.
-void VoterAcks::expel_copies(Bytes own_id) {
+// The server that stays is the one whose acknowledgements were counted last, so it has all that they have confirmed. The
+// last acknowledgements of a voter that has just moved can arrive after the first ones of its successor, hence the delay.
+const Replica* VoterAcks::expel_copy(Bytes own_id) {
     constexpr std::int64_t kCertainUs = 3'000'000;
     constexpr std::size_t kMaxCopies = 8;
     const std::int64_t now_us = clock_.steady_us();
-    const auto earlier_us = std::exchange(duplicate_since_us_, {});
-    const auto& all = replicas_.all();
-    for (auto at = all.begin(); at != all.end(); ++at) {
+    const auto earlier_us = std::exchange(responsive_since_us_, {});
+    std::vector<const Replica*> responsive;
+    for (const Replica* const replica : replicas_.all()) {
+        if (replica->voter.empty() || !is_id(replica->node) || now_us - replica->epoch_acked_us > kQuorumTimeoutUs ||
+            std::ranges::contains(copies_, replica->node))
+            continue;
+        const auto known = earlier_us.find(replica->node);
+        responsive_since_us_[replica->node] = known == earlier_us.end() ? now_us : known->second;
+        responsive.push_back(replica);
+    }
+    const auto rank = [this](const Replica* one) {
+        return std::pair{responsive_since_us_.at(one->node), ~one->confirmed};
+    };
+    std::ranges::stable_sort(responsive, {}, rank);
+    for (auto at = responsive.begin(); at != responsive.end(); ++at) {
         const Replica& later = **at;
-        if (later.voter.empty() || !is_id(later.node) || std::ranges::contains(copies_, later.node)) continue;
-        const auto is_twin = [&](const Replica* one) {
-            return is_duplicate(*one, later) && !std::ranges::contains(copies_, one->node);
-        };
-        const bool is_own_twin = later.voter == own_id && now_us - later.epoch_acked_us < kQuorumTimeoutUs;
-        if (!is_own_twin && std::none_of(all.begin(), at, is_twin)) continue;
-        const auto known = earlier_us.find(later.node);
-        const std::int64_t since_us = duplicate_since_us_[later.node] =
-            known == earlier_us.end() ? now_us : known->second;
-        if (now_us - since_us < kCertainUs) continue;
+        const auto is_twin = [&](const Replica* one) { return is_duplicate(*one, later); };
+        if (now_us - responsive_since_us_.at(later.node) < kCertainUs ||
+            (later.voter != own_id && std::none_of(responsive.begin(), at, is_twin)))
+            continue;
         log_warning("{} has the voter file of a server that was here before it, and is told to stay out", later.name());
         if (copies_.size() == kMaxCopies) copies_.erase(copies_.begin());
         copies_.push_back(later.node);
-        return later.output->close();
+        return &later;
     }
+    return nullptr;
 }
 
 const Replica* VoterAcks::find(const Voter& voter) const {
@@ -169,7 +180,6 @@ bool VoterAcks::check_quorum(const VoterList& list, Bytes own_id, bool is_curren
         }
     }
     warn_of_duplicates();
-    expel_copies(own_id);
     std::sort(times.rbegin(), times.rend());
     const std::int64_t earlier_us = quorum_us_;
     if (is_current && times.size() >= list.majority()) quorum_us_ = std::max(quorum_us_, times[list.majority() - 1]);

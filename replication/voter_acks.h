@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   1. Only acknowledgements of the epoch that this server leads are counted.
-//   2. A voter id that two running servers use is not counted. Both could also vote, so the one that connected later
+//   2. A voter id that two running servers use is not counted. Both could also vote, so the one that came later
 //      is disconnected after a few seconds, and its next handshake tells it that it is a copy.
 //
 // Not here: votes and the voter list (voter_group.h).
@@ -72,25 +72,30 @@ class VoterAcks {
     // A new voter counts only once the primary's voter file lists it: after a crash, the primary must ask for its vote.
     // Empty: the file has the current list.
     void set_unsaved_voter(const std::string& id) { unsaved_voter_ = id; }
-    // The run ids of the latest copies (invariant 2).
+    // Of this process; it stays after a demotion.
+    [[nodiscard]] std::uint64_t last_led_epoch() const { return last_led_epoch_; }
+
+    // Invariant 2. Returns a replica that has just been found to be a copy, which the caller must disconnect.
+    [[nodiscard]] const Replica* expel_copy(Bytes own_id);
+    // The run ids of the latest copies.
     [[nodiscard]] const std::vector<std::string>& copies() const { return copies_; }
 
   private:
     [[nodiscard]] bool is_duplicate(const Replica& one, const Replica& other) const;
     void warn_of_duplicates();
-    void expel_copies(Bytes own_id);
 
     const Replicas& replicas_;
     const Clock& clock_;
     std::uint64_t epoch_ = 0;
+    std::uint64_t last_led_epoch_ = 0;
     std::int64_t epoch_start_us_ = 0;
     std::int64_t quorum_us_ = 0;  // when a majority last responded
     std::int64_t checked_us_ = 0;
     bool has_quorum_ = true;           // at that time
     std::int64_t grace_until_us_ = 0;  // voters may still be running a command that was slow here
     std::int64_t warned_us_ = -3'600'000'000;
-    std::map<std::string, std::int64_t> last_ack_us_;         // by voter id
-    std::map<std::string, std::int64_t> duplicate_since_us_;  // by run id
+    std::map<std::string, std::int64_t> last_ack_us_;          // by voter id
+    std::map<std::string, std::int64_t> responsive_since_us_;  // by run id
     std::vector<std::string> copies_;
     std::set<std::string> departed_;
     std::string unsaved_voter_;

@@ -385,6 +385,8 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     probes_.on_answer(voter, answer);
     // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
     const auto* const primary = std::get_if<KnownPrimary>(&answer);
+    if (primary != nullptr && primary->id == record_.id && primary->epoch > acks_.last_led_epoch())
+        peers_.note_own_leader(primary->epoch);
     if (primary != nullptr && primary->address) peers_.note_member(*primary->address);
     if (primary != nullptr && primary->id != voter && primary->epoch == record_.epoch && primary->address &&
         node_.replicates_from(*primary->address) && rules_.ignores_lone_primary)
@@ -605,6 +607,10 @@ const Voter* VoterGroup::needed_successor(Cause cause) const {
 }
 
 void VoterGroup::check_quorum() {
+    if (const Replica* const copy = acks_.expel_copy(record_.id)) {
+        seen_at_.erase(copy->voter);
+        copy->output->close();
+    }
     const bool has_quorum =
         acks_.check_quorum(record_.voters, record_.id, publisher_.leads_current_epoch(), settings_.process.hz);
     const bool lacks = record_.voters.formed && !has_quorum;

@@ -287,17 +287,37 @@ def test_copies_that_the_list_names_do_not_vote(start, tmp_path):
         assert servers[2].info("replication")["role"] == "slave"
 
 
-def test_the_old_machine_of_a_moved_voter_stays_out(start, tmp_path):
+@pytest.mark.parametrize("absence", ["killed", "frozen"])
+def test_the_old_machine_of_a_moved_voter_stays_out(start, tmp_path, absence):
     primary, old, third = peer_group(start)
     directory, port = copy_of(old, tmp_path), free_port()
-    crash(old)
-    moved = start_peer(start, port, [primary.port, port, third.port], {"dir": directory}, ready=False)
-    set_peers([primary, third], [primary, moved, third])
-    wait_for_voters([primary, moved, third])
-    old.start(ready="loading")
+    if absence == "killed":
+        crash(old)
+    with stopped(old) if absence == "frozen" else contextlib.nullcontext():
+        moved = start_peer(start, port, [primary.port, port, third.port], {"dir": directory}, ready=False)
+        set_peers([primary, third], [primary, moved, third])
+        wait_for_voters([primary, moved, third])
+    if absence == "killed":
+        old.start(ready="loading")
     old.wait_log("has the same voter file, so this one stays out", 30)
     assert "stays out of the group" in old.info("replication")["consistency_peers_problem"]
+    assert "same voter file" in call(old, "REPLICAOF", "NO", "ONE")
     wait_for_voters([primary, moved, third])
+    assert call(primary, "FAILOVER", "TO", "127.0.0.1", moved.port) == "OK"
+    wait_for(lambda: moved.info("replication")["role"] == "master", 30)
+
+
+def test_a_server_whose_twin_has_become_the_primary_stays_out(start, tmp_path):
+    primary, old, third = peer_group(start)
+    directory, port = copy_of(old, tmp_path), free_port()
+    with stopped(old):
+        moved = start_peer(start, port, [primary.port, port, third.port], {"dir": directory}, ready=False)
+        set_peers([primary, third], [primary, moved, third])
+        wait_for_voters([primary, moved, third])
+        assert call(primary, "FAILOVER", "TO", "127.0.0.1", moved.port) == "OK"
+        wait_for(lambda: moved.info("replication")["role"] == "master", 30)
+        crash(primary)
+    wait_for(lambda: "stays out of the group" in old.info("replication").get("consistency_peers_problem", ""), 40)
 
 
 def test_copies_that_announce_the_addresses_of_their_originals_stay_out(start, tmp_path):
