@@ -27,6 +27,7 @@ namespace keel {
 struct SnapshotTask {
     std::string failure_text;  // logged in front of the error, unless it is empty
     std::function<Status(int id, rdb::SnapshotStream& stream)> sink;
+    bool needs_event_loop = false;    // the sink blocks until the event loop has passed its output on
     std::function<void()> in_child;   // runs first, in a child process
     std::function<void()> in_thread;  // runs first, on a thread
 };

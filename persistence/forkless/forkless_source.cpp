@@ -16,6 +16,7 @@
 #include "persistence/tier/timed_read.h"
 #include "protocol/base/background.h"
 #include "protocol/base/log.h"
+#include "protocol/base/memory_use.h"
 
 namespace keel {
 
@@ -78,8 +79,8 @@ Result<int> ForklessSource::start(const rdb::SnapshotContent& content, const Sna
     plan.options.max_squeezed_bytes = limit_bytes;
     auto job = std::make_unique<Job>(std::move(plan), limit_bytes);
     if (!job->thread.started()) return Error{job->thread.started().error()};
-    job->recorder.emplace(keyspace_, job->stream, limit_bytes,
-                          std::chrono::seconds{settings_.snapshot.stall_timeout_s});
+    const std::chrono::seconds max_wait{task.needs_event_loop ? 0 : settings_.snapshot.stall_timeout_s};
+    job->recorder.emplace(keyspace_, job->stream, limit_bytes, max_wait);
     job->failure_text = task.failure_text;
     job->progress_us = clock_.steady_us();
     std::promise<bool> result;
@@ -126,7 +127,9 @@ void ForklessSource::check_progress() {
         return;
     }
     const std::int64_t stalled_s = (figures_.told_us - job.progress_us) / 1'000'000;
-    const std::int64_t factor = keyspace_.views.has_waiting_writer ? 1 : kPatienceWithoutWriters;
+    // Writers also wait for the memory of the buffer.
+    const bool delays_writers = keyspace_.views.has_waiting_writer || allocatable_bytes() == 0;
+    const std::int64_t factor = delays_writers ? 1 : kPatienceWithoutWriters;
     if (stalled_s < factor * settings_.snapshot.stall_timeout_s || !job.stream.try_abort(kAlreadyLogged)) return;
     if (!job.failure_text.empty()) {
         log_warning("{}: its disk or replica has accepted no data for {} s (`snapshot-stall-timeout`)",

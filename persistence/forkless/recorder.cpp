@@ -5,6 +5,9 @@
 #include <thread>
 #include <utility>
 
+#include "datatypes/encodings/used_memory.h"
+#include "protocol/base/overflow_file.h"
+
 namespace keel::forkless {
 
 namespace {
@@ -19,8 +22,11 @@ constexpr std::uint64_t kMaxReadAheadBytes = 4096 * kKiB;
 constexpr std::uint64_t kSinkBytes = 768 * kKiB;  // its output and compression buffers, and the chunks being filled
 
 constexpr ErrorText kTooSlow{
-    "a script or command changed more unsaved data than fits in memory-limit, and the disk or replica did not accept "
-    "that data within `snapshot-stall-timeout`"};
+    "a script changed more unsaved data than fits in memory-limit, and the disk did not accept that data within "
+    "`snapshot-stall-timeout`"};
+constexpr ErrorText kCannotWait{
+    "a script changed more unsaved data than fits in memory-limit. Declare its keys, or for replicas set "
+    "`repl-diskless-sync no`"};
 
 std::size_t chunk_bytes_for(std::uint64_t limit_bytes) {
     return std::clamp<std::uint64_t>(limit_bytes / 16, kKiB, 128 * kKiB);
@@ -53,6 +59,7 @@ Recorder::Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_b
       limit_bytes_(limit_bytes),
       read_ahead_bytes_(std::clamp<std::uint64_t>(limit_bytes / 4, 1, kMaxReadAheadBytes)),
       max_wait_(max_wait),
+      data_bytes_(used_memory()),
       tape_(chunk_bytes_for(limit_bytes), [this](TapeChunk chunk) { stream_.push(std::move(chunk)); }),
       side_tape_(chunk_bytes_for(limit_bytes), [this](TapeChunk chunk) {
           side_bytes_ += chunk.memory_bytes;
@@ -195,7 +202,10 @@ void Recorder::finish_steps(Steps& steps) {
 
 bool Recorder::exceeds_pool(std::uint64_t bytes) const {
     const std::uint64_t usual_bytes = std::max(limit_bytes_, stepped_bytes_);
-    return bytes > usual_bytes && bytes - usual_bytes > keyspace_.pool.size_bytes / 4;
+    if (bytes <= usual_bytes) return false;
+    const std::uint64_t pool_bytes = keyspace_.pool.size_bytes;
+    if (max_wait_.count() != 0) return bytes - usual_bytes > pool_bytes / 4;
+    return bytes - usual_bytes > std::max(pool_bytes / 2, overflow::is_available() ? data_bytes_ : 0);
 }
 
 // The sink can read the side tape only after what the main tape has begun.
@@ -212,6 +222,7 @@ void Recorder::drain() {
 // Unlike a transaction, a script does not name its keys beforehand, and it cannot be suspended.
 void Recorder::wait_for_sink() {
     constexpr std::chrono::microseconds kPollEvery{200};
+    if (max_wait_.count() == 0) return stream_.abort(kCannotWait);
     const auto began = std::chrono::steady_clock::now() - waited_;
     while (!stream_.is_aborted() && stream_.queued_bytes() >= read_ahead_bytes_) {
         std::this_thread::sleep_for(kPollEvery);

@@ -13,7 +13,7 @@
 //   2. step() keeps the queue short. The rest of the limit is for the old values of keys that are written.
 //   3. ReadViewState::is_buffer_full is set while the queue and the side tape reach the limit.
 //   4. Writers that cannot wait exceed the limit by about a quarter of the pool at most. Then the event loop waits for
-//      the sink.
+//      the sink. If it cannot, they may fill the overflow file with as much as the data takes, or else half of the pool.
 #pragma once
 
 #include <chrono>
@@ -32,6 +32,7 @@ namespace keel::forkless {
 class Recorder {
   public:
     // The moment is now. The snapshot fails if the event loop has to wait longer than `max_wait` between two steps.
+    // That is 0 if the sink makes no progress meanwhile.
     Recorder(Keyspace& keyspace, TapeStream& stream, std::uint64_t limit_bytes, std::chrono::seconds max_wait);
     ~Recorder();
     Recorder(const Recorder&) = delete;
@@ -106,6 +107,7 @@ class Recorder {
     const std::uint64_t limit_bytes_;
     const std::uint64_t read_ahead_bytes_;
     const std::chrono::seconds max_wait_;
+    const std::uint64_t data_bytes_;  // at the moment
     TapeWriter tape_;
     TapeWriter side_tape_;
     std::vector<TapeChunk> side_chunks_;

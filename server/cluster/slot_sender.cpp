@@ -48,6 +48,7 @@ SlotSender::SlotSender(const ClusterDependencies& deps, const cluster::SlotSet& 
     : deps_(deps), slots_(slots), to_keel_(to_keel), queue_(std::make_shared<ChunkQueue>()) {
     slots.each([this](unsigned slot) { progress_.keys_total += count_keys(deps_.keyspace, slot); });
     SnapshotTask task = snapshot_task(deps.settings.process, ChildWork::snapshot);
+    task.needs_event_loop = true;
     task.sink = [queue = queue_, largest = largest_bytes_](int, rdb::SnapshotStream& stream) {
         struct Sink final : rdb::CommandSink {
             Sink(ChunkQueue& to, rdb::SnapshotStream& from, std::atomic<std::size_t>& peak)

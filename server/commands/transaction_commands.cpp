@@ -84,6 +84,9 @@ Status TransactionCommands::multi(Context& cx) {
 
 // EXEC. Commands fail each for itself; what was done before stays done.
 Status TransactionCommands::exec(Context& cx) {
+    static constexpr ErrorText kReplyDropped{
+        "ERR The transaction was executed, but its reply does not fit in 'memory-limit'"};
+    static constexpr ErrorText kReadsDropped{"OOM the reply of this transaction does not fit in 'memory-limit'."};
     Session& session = session_of(cx);
     if (!session.in_transaction()) return errors::kExecWithoutMulti;
     const bool expired = server_.watches.has_expired(session);
@@ -102,8 +105,16 @@ Status TransactionCommands::exec(Context& cx) {
             run(session, transaction->queue);
             replies.end(transaction->queue.size() + session.further_replies);
         } else {
+            // A reply that waits for a consistency level must not become an error that claims the writes.
+            if (!session.holds_reply && !session.reply.muted()) reply_start_ = session.output.bytes();
             cx.reply().array(transaction->queue.size());
             run(session, transaction->queue);
+            reply_start_.reset();
+            if (std::exchange(has_dropped_reply_, false) && !session.closing) {
+                session.reply.set_muted(false);
+                const bool has_writes = has(transaction->flags, Flag::write | Flag::may_replicate);
+                cx.reply().error(has_writes ? kReplyDropped : kReadsDropped);
+            }
         }
         if (session.reply.errors_written() != errors_before) session.failures = 0;  // they are those of its commands
     }
@@ -127,6 +138,10 @@ void TransactionCommands::run(Session& session, Call& call) {
     server_.dispatcher.execute_queued(session, call);
     if (session.output.bytes() < ClientSet::kOutputUncounted) [[likely]]
         return;
+    if (session.output.has_overflowed() && reply_start_ && session.output.undo_overflow(*reply_start_)) {
+        has_dropped_reply_ = true;
+        session.reply.set_muted(true);
+    }
     // The answers so far may be more than it may have waiting. What is left of the transaction is done all the same.
     server_.clients.check_output(session);
     if (session.closing) session.reply.set_muted(true);

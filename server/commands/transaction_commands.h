@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "datatypes/command/context.h"
@@ -33,6 +34,9 @@ class TransactionCommands {
 
     Server& server_;
     std::vector<std::unique_ptr<Transaction>> spare_;
+    // During an EXEC whose reply may be replaced by an error: the pending output before that reply.
+    std::optional<std::size_t> reply_start_;
+    bool has_dropped_reply_ = false;
 };
 
 }  // namespace keel

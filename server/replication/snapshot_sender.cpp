@@ -181,6 +181,7 @@ Status SnapshotSender::start(const repl::SnapshotRequest& wish) {
     content.form = wish.form;
     SnapshotTask task = snapshot_task(deps_.settings.process, ChildWork::snapshot);
     task.failure_text = "The snapshot for replicas could not be made";
+    task.needs_event_loop = !by_file_;
     task.in_child = [data, last_word, adjust = std::move(task.in_child)] {
         ::close(data.from), ::close(last_word.from);
         adjust();

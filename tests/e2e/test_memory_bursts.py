@@ -247,8 +247,8 @@ def test_a_transaction_that_reads_many_cold_values(start):
         assert all(c("SET", key, value) == "OK" for key in keys)
         with within_the_limit(server):
             for _ in range(3):
-                with connect(server) as reader, pytest.raises((Closed, ConnectionError)):
-                    reader.pipeline([["MULTI"], *(["GET", key] for key in keys), ["EXEC"]])
+                with connect(server) as reader:
+                    assert is_oom(reader.pipeline([["MULTI"], *(["GET", key] for key in keys), ["EXEC"]])[-1])
         assert c("DBSIZE") == len(keys)
 
 

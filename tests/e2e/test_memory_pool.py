@@ -310,7 +310,7 @@ def test_info_the_doctor_and_the_problems_name_the_largest_consumer(start):
 def test_a_client_that_is_closed_for_its_reply_is_counted(start):
     target = full_cache(start)
     with pytest.raises(DISCONNECTED):
-        memory_loads.huge_exec(target)
+        target.client().pipeline([["MULTI"], ["SUBSCRIBE", "news"], *[["GET", HOT]] * 50_000, ["EXEC"]])
     assert memory(target.client(), "memory_closed_clients") == 1
 
 
@@ -438,6 +438,21 @@ def test_a_redis_py_pipeline_whose_requests_exceed_the_pool_finishes(start, redi
     for number in range(10_000):
         pipeline.set(cache_key(number), VALUE, ex=100_000)
     assert all(pipeline.execute())
+
+
+@pytest.mark.parametrize("writes, error", [(False, "the reply of this transaction does not fit"), (True, "was executed, but its reply")])
+def test_a_redis_py_transaction_whose_replies_exceed_the_pool_gets_an_error(start, redis, writes, error):
+    target = full_cache(start)
+    assert target.client()("SET", "small", "x" * 2000) == "OK"
+    pipeline = pipeline_of(redis, target, transaction=True)
+    for _ in range(60_000):
+        pipeline.get("small")
+    if writes:
+        pipeline.incr("counter")
+    with pytest.raises(redis.ResponseError, match=error):
+        pipeline.execute()
+    assert pipeline.get("counter").execute() == [b"1" if writes else None]
+    assert memory(target.client(), "memory_closed_clients") == 0
 
 
 @pytest.mark.parametrize("transaction", [False, True], ids=["pipeline", "transaction"])

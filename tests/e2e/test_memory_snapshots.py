@@ -6,8 +6,9 @@ import time
 import pytest
 
 from full_cache import CONFIG, connect, fill_cache, number, within_the_limit
-from group import digest
+from group import digest, together
 from keel import keel_only, wait_for
+from levels import call
 from slicing import FORKLESS, HOLD_US, fill, finish_snapshot, load_into, set_delay
 
 pytestmark = keel_only
@@ -86,3 +87,22 @@ def test_the_snapshot_fails_if_the_disk_hangs(start, load):
         set_delay(c, 0)
         assert finish_snapshot(c)["rdb_last_bgsave_status"] == "err"
         server.wait_log("changed more unsaved data than fits in memory-limit")
+
+
+@pytest.mark.parametrize("parts, syncs", [(480, 1), (PARTS, 2)], ids=["within the size of the data", "beyond it"])
+def test_the_script_does_not_wait_for_a_diskless_resync(start, parts, syncs):
+    server, replica = start({**CONFIG, **FORKLESS, "snapshot-stall-timeout": 600}), start()
+    with connect(server) as c:
+        if parts == PARTS:
+            fill_large(c)
+        else:
+            c.pipeline([["JSON.SET", "large", "$", "[]"], *[["JSON.ARRAPPEND", "large", "$", json.dumps("x" * 100_000)]] * parts])
+        fill_nearly(c)
+        set_delay(c, HOLD_US)
+        assert call(replica, "REPLICAOF", "127.0.0.1", server.port) == "OK"
+        wait_for(lambda: number(c, "persistence", "rdb_bgsave_in_progress") == 1)
+        assert c("EVAL", LOADS["one value"][1], 0) is None
+        set_delay(c, 0)
+        wait_for(lambda: replica.info("replication")["master_link_status"] == "up", 60)
+        together(server, replica)
+        assert number(c, "stats", "sync_full") == syncs
