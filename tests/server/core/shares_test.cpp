@@ -33,7 +33,7 @@ class SharedClients final : public Sessions {
         const Call call{.words = {}, .command = acl_.registry.find("get"), .request_bytes = bytes};
         if (connection.parked != Parked::no) return false;
         if (connection.share.of->must_wait(connection, call)) {
-            connection.share.of->park(connection);
+            connection.share.of->park(connection, /*misses_turn=*/false);
             return false;
         }
         ++connection.commands;
