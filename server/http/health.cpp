@@ -183,7 +183,7 @@ void check_search_indexes(const Server& server, Problems& out) {
     if (const std::size_t count = server.search->count_lacking_memory(); count != 0) {
         out.push_back({"indexes_lack_memory", kWarning,
                        fmt::format("{} of the search indexes cannot be built completely, so queries get OOM.", count),
-                       "Raise maxmemory, or delete data. FT.INFO shows 'OOM failure' for these indexes."});
+                       "Raise maxmemory, or delete data. The indexes have the status 'OOM failure' in FT.INFO."});
     }
     const std::size_t count = server.search->unsupported_count();
     if (count == 0) return;
