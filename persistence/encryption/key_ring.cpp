@@ -22,10 +22,8 @@ Result<std::string> read_key_file(const std::string& path) {
     if (!file) return io_error("cannot open", path, errno);
     std::string text;  // grows as needed, because the server reads the file every second, and that memory counts
     std::array<char, 4096> block{};
-    for (std::size_t size = block.size(); size == block.size() && text.size() <= kMaxBytes;) {
-        size = std::fread(block.data(), 1, block.size(), file.get());
-        text.append(block.data(), size);
-    }
+    while (std::feof(file.get()) == 0 && std::ferror(file.get()) == 0 && text.size() <= kMaxBytes)
+        text.append(block.data(), std::fread(block.data(), 1, block.size(), file.get()));
     if (std::ferror(file.get()) != 0) return io_error("cannot read", path, errno);
     if (text.size() > kMaxBytes) return Error{fmt::format("{} has more than {} bytes", path, kMaxBytes)};
     return text;

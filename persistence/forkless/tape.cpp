@@ -128,7 +128,9 @@ void TapeReader::replay(TapeOp op, Saver& out) {
         case TapeOp::string: return out.string(read_text());
         case TapeOp::integer: return out.integer_string(static_cast<std::int64_t>(read_number()));
         case TapeOp::raw: return out.raw(read_text());
-        case TapeOp::block: return out.string((*block_++)->bytes());
+        case TapeOp::block:
+            KEEL_CHECK(block_ != nullptr);  // only a chunk has blocks
+            return out.string((*block_++)->bytes());
         case TapeOp::squeezed: {
             const std::size_t bytes = read_number();
             return out.squeezed_string(read_text(), bytes);
