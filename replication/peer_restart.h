@@ -26,7 +26,7 @@ inline constexpr std::int32_t kStrictKeepDataS = 1'000'000'000;
     return {};
 }
 
-// An AOF that was written anew since the start may have been enabled only after a restart from a snapshot.
+// An AOF that was rewritten since the start may have been enabled only after a restart from a snapshot.
 [[nodiscard]] inline bool may_have_started_without_aof(Bytes aof_enabled, Bytes aof_rewrites) {
     return aof_enabled == "0" || parse_integer(aof_rewrites).value_or(0) != 0;
 }
