@@ -8,6 +8,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 #include "protocol/base/number.h"
@@ -17,6 +18,16 @@ namespace keel::repl {
 
 // From this `replica-keep-data-time` on, a replica also keeps its data if may_have_lost_writes(). keel-migrate uses that.
 inline constexpr std::int32_t kStrictKeepDataS = 1'000'000'000;
+// While keel is the target of keel-migrate, that setting is its own value plus kKeepDataMarkS, so that any run of the
+// tool can restore it. An own value of kLongKeepDataS or more is left alone.
+inline constexpr std::int32_t kKeepDataMarkS = 1'500'000'000;
+inline constexpr std::int32_t kLongKeepDataS = 100'000'000;
+
+// Nothing unless a migration has extended the time.
+[[nodiscard]] inline std::optional<std::int32_t> unmarked_keep_data_time(std::int64_t time_s) {
+    if (time_s < kKeepDataMarkS || time_s >= kKeepDataMarkS + kLongKeepDataS) return std::nullopt;
+    return static_cast<std::int32_t>(time_s - kKeepDataMarkS);
+}
 
 [[nodiscard]] inline Bytes info_field(Bytes info, Bytes name) {
     for (Bytes rest = info; !rest.empty();) {
@@ -31,13 +42,27 @@ inline constexpr std::int32_t kStrictKeepDataS = 1'000'000'000;
     return aof_enabled == "0" || parse_integer(aof_rewrites).value_or(0) != 0;
 }
 
-// Whether a primary without an AOF cannot show that it has the writes up to `own`, as after a restart from a snapshot.
-[[nodiscard]] inline bool may_have_lost_writes(Bytes info, const Position& own) {
+[[nodiscard]] inline std::uint64_t count_keys_in_info(Bytes info) {
+    std::uint64_t keys = 0;
+    for (Bytes rest = info; !rest.empty();) {
+        Bytes line = take_word(rest, '\n');
+        const Bytes name = take_word(line, '=');
+        if (name.starts_with("db") && name.ends_with(":keys"))
+            keys += static_cast<std::uint64_t>(parse_integer(take_word(line, ',')).value_or(0));
+    }
+    return keys;
+}
+
+// Whether the primary cannot show that it has the writes up to `own`, as after a restart from a snapshot. A restart from
+// an AOF never shows that, so it counts only if most keys are gone: the AOF may have been enabled in the file, or lost.
+[[nodiscard]] inline bool may_have_lost_writes(Bytes info, const Position& own, std::uint64_t own_keys) {
     const auto field = [info](Bytes name) { return info_field(info, name); };
     const auto reaches = [&](Bytes name, std::uint64_t offset) {
         return std::cmp_greater_equal(parse_integer(field(name)).value_or(-1), offset);
     };
-    if (field("role") != "master" || !may_have_started_without_aof(field("aof_enabled"), field("aof_rewrites")))
+    if (field("role") != "master") return false;
+    if (!may_have_started_without_aof(field("aof_enabled"), field("aof_rewrites")) &&
+        2 * count_keys_in_info(info) >= own_keys)
         return false;
     if (field("master_replid") == own.id) return !reaches("master_repl_offset", own.offset);
     return field("master_replid2") != own.id || !reaches("second_repl_offset", own.offset + 1);

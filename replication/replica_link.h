@@ -74,6 +74,7 @@ class ReplicaLink {
         virtual void on_primary_profile(Bytes /*text*/, bool /*is_from_stream*/) {}
         // How much more this server can allocate.
         [[nodiscard]] virtual std::uint64_t free_memory_bytes() const { return UINT64_MAX; }
+        [[nodiscard]] virtual std::uint64_t key_count() const { return 0; }
         // The snapshot as it comes. An error ends the synchronisation.
         virtual Status begin_storing() = 0;
         virtual Status store(Bytes bytes) = 0;

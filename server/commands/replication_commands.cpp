@@ -11,6 +11,7 @@
 #include "replication/failover.h"
 #include "replication/group_search.h"
 #include "replication/node.h"
+#include "replication/peer_restart.h"
 #include "server/cluster/cluster_node.h"
 #include "server/net/socket_options.h"
 #include "server/relay/primary_port.h"
@@ -66,6 +67,20 @@ Status check_site_replica(Server& server, const Session& session) {
     return Error{"ERR this server is an active-active site, whose replicas must run keel 0.2.0 or later"};
 }
 
+// keel-migrate has saved `replicaof` in the configuration file, which an operator who promotes its target does not
+// expect. After a restart, the server would discard its newer writes.
+void end_migration(Server& server) {
+    const std::optional<std::int32_t> time_s = repl::unmarked_keep_data_time(server.settings.replication.keep_data_s);
+    if (!time_s) return;
+    server.config.edit(server.settings.replication).keep_data_s = *time_s;
+    if (const Status saved = server.config.rewrite(); !saved) {
+        log_warning("The promotion of keel-migrate's target was not saved: {}. Remove any `replicaof` before a restart",
+                    saved.error().text());
+        return;
+    }
+    log_notice("Saved the promotion of keel-migrate's target in the configuration file");
+}
+
 }  // namespace
 
 // REPLICAOF host port, REPLICAOF NO ONE
@@ -87,6 +102,7 @@ Status ReplicationCommands::replicaof(Context& cx) {
         KEEL_TRY(server_.replicator.group_search().choose_as_primary());
         server_.replicator.look_at_settings();
         lead();
+        if (!server_.dispatcher.is_nested()) end_migration(server_);
         cx.reply().ok();
         return {};
     }

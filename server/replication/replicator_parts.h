@@ -73,6 +73,7 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
         const std::uint64_t limit = deps.settings.memory.limit_bytes;
         return limit == 0 ? UINT64_MAX : std::min(allocatable_bytes(), limit / 12);
     }
+    [[nodiscard]] std::uint64_t key_count() const override { return deps.keyspace.keys(); }
     Status begin_storing() override { return full_sync.begin_storing(); }
     Status store(Bytes bytes) override { return full_sync.store(bytes); }
     void stop_storing() override { full_sync.receiver().discard(); }

@@ -15,7 +15,7 @@ class Proxy:
         self.port = self.listener.getsockname()[1]
         self.flowing = threading.Event()
         self.flowing.set()
-        self._target = ("127.0.0.1", port)
+        self.target_port = port  # for new connections
         self._other_end = {}
         self._is_disconnected = False
         self._bytes_until_pause = math.inf
@@ -37,7 +37,7 @@ class Proxy:
             near = on_failure.enter_context(self.listener.accept()[0])
             if self._is_disconnected:
                 return
-            far = on_failure.enter_context(socket.create_connection(self._target))
+            far = on_failure.enter_context(socket.create_connection(("127.0.0.1", self.target_port)))
             for one in near, far:
                 one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._other_end.update({near: far, far: near})

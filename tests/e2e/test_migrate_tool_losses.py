@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """keel-migrate keeps the newest copy of the data across crashes and repeated commands, and verify tells the truth."""
 
+import contextlib
 import signal
 import time
 
@@ -9,7 +10,8 @@ import pytest
 import clusters
 import keel
 from keel import keel_only, wait_for
-from migrate_tool import PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, run, start_server
+from migrate_tool import CLAIM, PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, run, start_server
+from proxy import Proxy
 
 pytestmark = keel_only
 both_methods = pytest.mark.parametrize("method", ["replication", "scan"])
@@ -128,6 +130,33 @@ def test_the_target_of_a_rehearsal_cannot_undo_a_switch(start, method):
     assert not accepts_writes(old) and accepts_writes(new)
 
 
+def test_a_rehearsal_with_the_same_address_cannot_undo_a_switch(start):
+    """As with localhost:6379 on two hosts."""
+    old, rehearsal, new = start_server(start, "redis-7.0"), start_server(start, "keel"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    with contextlib.closing(Proxy(rehearsal.port)) as address:
+        run("sync", old, address, "--once", "--method", "scan")
+        address.target_port = new.port
+        run("switch", old, address, "--method", "scan")
+        assert call(new, "DBSIZE") == 10
+        address.target_port = rehearsal.port
+        for command in "cancel", "switch":
+            assert "was switched to a target other than" in run(command, old, address, status=1)
+    assert not accepts_writes(old)
+
+
+def test_sync_reports_an_evicted_claim(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel", {"maxmemory-policy": "allkeys-random"})
+    add_keys(old, "key", 10)
+    with Running("sync", old, new, "--method", "scan") as tool:
+        tool.wait_output("has caught up")
+        with keel.stopped(tool.process):
+            assert call(new, "CONFIG", "SET", "maxmemory", 1) == "OK"
+            wait_for(lambda: call(new, "DBSIZE") == 0)
+            assert call(new, "CONFIG", "SET", "maxmemory", 0) == "OK"
+        assert tool.wait() == 1 and "the target has evicted keys" in tool.output()
+
+
 @pytest.mark.parametrize("kind", ["redis-7.0", "redis-8.8", "valkey-9.1"])
 def test_check_reports_a_user_with_other_permissions(start, kind):
     old, new = start_server(start, kind), start_server(start, "keel")
@@ -179,3 +208,105 @@ def test_verify_tells_long_json_integers_apart(start):
     old, new = start_server(start, "keel"), start_server(start, "keel")
     assert call(old, "JSON.SET", "doc", "$", 2**53) == call(new, "JSON.SET", "doc", "$", 2**53 + 1) == "OK"
     assert "doc" in run("verify", old, new, status=3)
+
+
+def test_a_source_that_restarts_with_a_new_aof_does_not_empty_the_target(start):
+    old, new = start_server(start, "redis-7.0", SNAPSHOTS), start_server(start, "keel")
+    add_keys(old, "early", 100)
+    run("sync", old, new, "--once")
+    with keel.stopped(new):
+        old.args = ["--appendonly", "yes"]  # Redis then ignores its snapshot
+        old.restart()
+        assert call(old, "SET", "heartbeat", 1) == "OK" and call(old, "DBSIZE") == 1
+    assert "--replace" in run("switch", old, new, status=1) and call(new, "DBSIZE") == 100
+
+
+def test_a_source_that_restarts_from_its_aof_is_followed(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "early", 100)
+    run("sync", old, new, "--once")
+    crash_and_restart(old)
+    add_keys(old, "late", 10)
+    run("switch", old, new)
+    assert call(new, "DBSIZE") == 110
+
+
+def test_a_write_that_the_old_server_cannot_execute_stops_the_move_back(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    run("switch", old, new)
+    with Tripwire() as tripwire:
+        source = tripwire.proxy(new)
+        wait_for(lambda: old.info("replication")["master_link_status"] == "up", 30)
+        tripwire.before_next_pause = lambda: call(new, "HSETEX", "session", "EX", 3600, "FIELDS", 1, "name", "ann")
+        assert "could not execute some of the source's writes" in run("switch", source, old, status=1)
+    assert accepts_writes(new) and call(new, "HGET", "session", "name") == b"ann"
+
+
+@pytest.mark.parametrize("kind, is_running", [("keel", False), ("keel", True), ("redis-7.0", True)])
+def test_a_target_that_was_promoted_by_hand_restarts_as_a_primary(start, kind, is_running):
+    old, new = start_server(start, "redis-7.0"), start_server(start, kind)
+    add_keys(old, "early", 10)
+    with Running("sync", old, new) as tool:
+        tool.wait_output("has caught up")
+        if not is_running:
+            tool.wait(signal.SIGINT)
+        assert call(new, "REPLICAOF", "NO", "ONE") == "OK"
+        assert not is_running or (tool.wait() == 0 and "the source still accepts writes" in tool.output())
+    add_keys(new, "late", 10)
+    new.restart()
+    assert new.info("replication")["role"] == "master" and call(new, "DBSIZE") == 20
+    assert "replica-keep-data-time" not in new.text("test.conf").replace("replica-keep-data-time 60", "")
+
+
+def test_a_change_to_the_scan_method_removes_the_password_of_the_source(start):
+    old, new = start_server(start, "redis-7.0", {"requirepass": "swordfish"}), start_server(start, "keel")
+    login = {"KEEL_SOURCE_PASSWORD": "swordfish"}
+    run("sync", old, new, "--once", environment=login)
+    assert "swordfish" in new.text("test.conf") and call(new, "REPLICAOF", "NO", "ONE") == "OK"
+    run("sync", old, new, "--once", "--method", "scan", environment=login)
+    assert "swordfish" not in new.text("test.conf")
+
+
+def test_a_clone_of_the_target_cannot_undo_a_switch(start):
+    old, new, clone = start_server(start, "redis-7.0"), start_server(start, "keel"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    run("sync", old, new, "--once", "--method", "scan")
+    assert call(clone, "RESTORE", CLAIM, 0, call(new, "DUMP", CLAIM)) == "OK"
+    run("switch", old, new)
+    assert "was switched to a target other than" in run("cancel", old, clone, status=1) and not accepts_writes(old)
+
+
+def test_sync_reports_a_flushed_target(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    with Running("sync", old, new, "--method", "scan") as tool:
+        tool.wait_output("has caught up")
+        with keel.stopped(tool.process):
+            assert call(new, "FLUSHALL") == "OK"
+        assert tool.wait() == 1 and "the target was flushed" in tool.output()
+    assert call(old, "CONFIG", "GET", "notify-keyspace-events")[1] == b""
+
+
+def test_a_suggestion_on_the_target_counts_as_a_write(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    run("sync", old, new, "--once", "--method", "scan")
+    assert call(new, "FT.SUGADD", "cities", "Berlin", 1) == 1
+    assert "clients have written" in run("switch", old, new, status=1)
+
+
+def test_a_new_shard_of_the_source_is_not_taken_for_a_restart(start):
+    [old], new = clusters.cluster(start, 1, kinds=["redis"]), start_server(start, "keel")
+    add_keys(old, "{early}", 100)
+    run("sync", old, new, "--once")
+    added, slot = clusters.start_node(start, "redis"), clusters.slot_of("{early}")
+    clusters.join([old, added])
+    wait_for(lambda: clusters.is_up(added), 30)
+    clusters.order(added, "SETSLOT", slot, "IMPORTING", clusters.id_of(old))
+    clusters.order(old, "SETSLOT", slot, "MIGRATING", clusters.id_of(added))
+    assert call(old, "MIGRATE", *clusters.address_of(added), "", 0, 60_000, "KEYS", *call(old, "KEYS", "*")) == "OK"
+    for node in added, old:
+        clusters.order(node, "SETSLOT", slot, "NODE", clusters.id_of(added))
+    clusters.agreed([old, added])
+    run("switch", old, new)
+    assert call(new, "DBSIZE") == 100

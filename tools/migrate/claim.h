@@ -19,12 +19,13 @@ inline constexpr const char* kClaimWriteMarker = "xgroup|help";
 
 // What target_guard.h compares the servers with.
 struct Baseline {
-    std::string source_ids{};     // Deployment::process_ids()
+    std::string source_ids{};     // Deployment::process_ids() and node_ids()
     std::string client_writes{};  // "TERM=COUNT " for each primary of the target
 };
 
 struct Claim {
-    std::string source;  // Endpoint::name()
+    std::string source;     // Endpoint::name()
+    std::string switch_id;  // of the latest switch, or empty
     bool is_own = false;
     bool has_enabled_notifications = false;  // on the source, which had none
     Baseline baseline;
@@ -32,6 +33,8 @@ struct Claim {
 
 [[nodiscard]] Result<std::optional<Claim>> read_claim(Deployment& target);
 [[nodiscard]] Status write_claim(Deployment& target, const Endpoint& source, const Baseline& baseline);
+// Sets the target apart from all other copies of the source, also from its own earlier clones.
+[[nodiscard]] Status record_new_switch(Deployment& target);
 [[nodiscard]] Status record_baseline(Deployment& target, const Baseline& baseline);
 [[nodiscard]] Status record_notifications(Deployment& target, bool are_enabled);
 [[nodiscard]] Status delete_claim(Deployment& target);

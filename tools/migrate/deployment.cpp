@@ -183,8 +183,10 @@ Status Deployment::discover_cluster(Node& seed) {
         KEEL_TRY(check_slots(shards_.back().node, line.slots));
         for (const unsigned slot : client::slots_in(line.slots))
             slot_owners_[slot] = static_cast<std::uint16_t>(shards_.size() - 1);
+        shards_.back().node_id = line.id;
         for (const client::NodeLine& other : view.nodes) {
             if (other.primary == line.id) add_replica(shards_.back(), other.address);
+            if (other.primary == line.id || other.id == line.id) node_ids_ += other.id + ' ';
         }
     }
     return {};

@@ -22,6 +22,7 @@ struct Shard {
     Node node;
     client::InfoFields info;                  // the default sections, when it was connected
     std::vector<client::Address> replicas{};  // those that a failover can promote
+    std::string node_id{};                    // empty outside a cluster
 };
 
 // The number of keys in each database that has any.
@@ -43,6 +44,8 @@ class Deployment {
     [[nodiscard]] std::string description() const;
     // The run_id of each primary.
     [[nodiscard]] std::string process_ids() const;
+    // The IDs of a cluster's primaries that have slots, and of their replicas. Unlike a run_id, they survive a restart.
+    [[nodiscard]] const std::string& node_ids() const { return node_ids_; }
     [[nodiscard]] std::vector<Shard>& shards() { return shards_; }
     [[nodiscard]] Shard& first() { return shards_.front(); }
     [[nodiscard]] std::size_t shard_index(Bytes key) const;
@@ -72,6 +75,7 @@ class Deployment {
     client::Connector connector_;
     Kind kind_ = Kind::single;
     std::vector<Shard> shards_;
+    std::string node_ids_;
     std::vector<std::uint16_t> slot_owners_;  // indexes of shards_; empty outside a cluster
 };
 

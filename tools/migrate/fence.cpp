@@ -25,10 +25,9 @@ std::string with_steps(Bytes value, std::int64_t steps) {
     return integer_text(parse_integer(value).value_or(0) % kStageStep + steps * kStageStep);
 }
 
-std::string committed_to(Bytes value, const Endpoint& target) {
+std::string committed_to(Bytes value, Bytes target_id) {
     constexpr std::uint64_t kTargets = 2000;  // the setting has 31 bits
-    const std::string name = target.name();
-    return with_steps(value, 2 + static_cast<std::int64_t>(XXH3_64bits(name.data(), name.size()) % kTargets));
+    return with_steps(value, 2 + static_cast<std::int64_t>(XXH3_64bits(target_id.data(), target_id.size()) % kTargets));
 }
 
 Result<std::string> require_setting(Node& node, const char* name) {
@@ -76,10 +75,11 @@ Result<std::optional<FenceStage>> read_fence_stage(Deployment& deployment) {
     return std::optional{highest};
 }
 
-Result<bool> is_committed_to_other(Deployment& deployment, const Endpoint& target) {
+Result<bool> is_committed_to_other(Deployment& deployment, Bytes target_id) {
     for (Shard& shard : deployment.shards()) {
         KEEL_TRY(const std::optional<std::string> value, shard.node.setting(kFenceSetting));
-        if (value && stage_of(*value) == FenceStage::committed && *value != committed_to(*value, target)) return true;
+        if (value && stage_of(*value) == FenceStage::committed && *value != committed_to(*value, target_id))
+            return true;
     }
     return false;
 }
@@ -135,7 +135,7 @@ Status Fence::raise() {
     return {};
 }
 
-Status Fence::commit(const Endpoint& target) {
+Status Fence::commit(Bytes target_id) {
     for (Member& member : members_) {
         KEEL_TRY(const std::string value, require_setting(member.node, kFenceSetting));
         if (value != member.raised_value)
@@ -143,7 +143,7 @@ Status Fence::commit(const Endpoint& target) {
     }
     // Both commands leave in one packet, so that the tool's death cannot separate them.
     for (Member& member : members_) {
-        member.node.queue({"CONFIG", "SET", kFenceSetting, committed_to(member.raised_value, target)});
+        member.node.queue({"CONFIG", "SET", kFenceSetting, committed_to(member.raised_value, target_id)});
         member.node.queue({"CONFIG", "REWRITE"});
         KEEL_TRY(member.node.flush());
     }

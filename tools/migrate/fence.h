@@ -7,7 +7,7 @@
 //     open -raise()-> raised -commit()-> committed
 //       N             1000000 + N        T * 1000000 + N, and saved with CONFIG REWRITE
 //
-// T, from 2 to 2001, is derived from the target's name. Another target, such as that of a rehearsal, still looks as if it
+// T, from 2 to 2001, is derived from Migration::target_id(). Another target, such as that of a rehearsal, still looks as if it
 // had not been released.
 //
 // Invariants:
@@ -24,8 +24,8 @@ enum class FenceStage { open, raised, committed };
 
 // The highest stage of any primary. Nothing if one of them refuses CONFIG GET.
 [[nodiscard]] Result<std::optional<FenceStage>> read_fence_stage(Deployment& deployment);
-// Whether a primary has the committed fence of a switch to a target with another name.
-[[nodiscard]] Result<bool> is_committed_to_other(Deployment& deployment, const Endpoint& target);
+// Whether a primary has the committed fence of a switch to another target.
+[[nodiscard]] Result<bool> is_committed_to_other(Deployment& deployment, Bytes target_id);
 // The operator's own value within a value of min-replicas-to-write.
 [[nodiscard]] std::string without_fence(Bytes value);
 
@@ -39,7 +39,7 @@ class Fence {
     // Writes wait during a pause. Once the fence is raised, new ones fail at once.
     [[nodiscard]] Status pause(std::int64_t duration_ms);
     [[nodiscard]] Status raise();
-    [[nodiscard]] Status commit(const Endpoint& target);
+    [[nodiscard]] Status commit(Bytes target_id);
     // Ends the pause. The waiting writes then fail, and the clients are disconnected so that they look for the new primary.
     [[nodiscard]] Status dismiss_clients();
     // Restores the operator's value on all nodes that can be reached, and ends the pause.

@@ -162,6 +162,10 @@ std::optional<Method> Migration::current_method() {
     return claim && names_source(*claim, source) ? std::optional{Method::scan} : std::nullopt;
 }
 
+std::string Migration::target_id() {
+    return claim && current_method() == Method::scan ? claim->switch_id : target.endpoint().name();
+}
+
 bool Migration::is_finished() {
     if (current_method() || target.first().info.text("role") != "master") return false;
     return fence_stage == FenceStage::committed || is_replica_of(source, target);
@@ -216,8 +220,7 @@ Status Migration::begin(Method method) {
     }
     if (method == Method::replication) return {};
     if (target.kind() == Deployment::Kind::single) {
-        KEEL_TRY(restore_keep_data_time(target.first().node));
-        KEEL_TRY(save_earlier_promotion(target.first().node));
+        KEEL_TRY(complete_manual_promotion(target, source));
     }
     KEEL_TRY(write_claim(target, source.endpoint(), baseline));
     if (!is_under_way) {

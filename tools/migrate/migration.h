@@ -29,6 +29,9 @@ struct Migration {
 
     // The method of a migration that is under way.
     [[nodiscard]] std::optional<Method> current_method();
+    // Identifies the target in a committed fence. A name such as localhost:6379 can mean several servers, but not by
+    // replication, because the source must then reach the target at that address.
+    [[nodiscard]] std::string target_id();
     [[nodiscard]] bool is_finished();
     [[nodiscard]] bool is_fenced() const { return fence_stage.value_or(FenceStage::open) != FenceStage::open; }
 

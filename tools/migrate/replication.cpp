@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 
 #include "protocol/base/number.h"
+#include "replication/peer_restart.h"
 #include "tools/migrate/command_statistics.h"
 #include "tools/migrate/console.h"
 
@@ -13,11 +14,7 @@ namespace {
 
 constexpr Bytes kUnsavedPromotion = "Remove any replicaof from its configuration before it restarts";
 
-// While keel is the target, this setting is its own value plus kKeepDataMarkS, so any run can restore it. An own value
-// of kLongKeepDataS or more is left alone.
 constexpr Bytes kKeepDataTime = "replica-keep-data-time";
-constexpr std::int64_t kKeepDataMarkS = 1'500'000'000;
-constexpr std::int64_t kLongKeepDataS = 100'000'000;
 
 // Nothing if the server lacks the setting.
 Result<std::optional<std::int64_t>> read_keep_data_time(Node& node) {
@@ -28,17 +25,18 @@ Result<std::optional<std::int64_t>> read_keep_data_time(Node& node) {
 // Nothing unless a migration has extended the time.
 Result<std::optional<std::string>> read_own_keep_data_time(Node& node) {
     KEEL_TRY(const std::optional<std::int64_t> time_s, read_keep_data_time(node));
-    const std::int64_t own_s = time_s.value_or(0) - kKeepDataMarkS;
-    return own_s >= 0 && own_s < kLongKeepDataS ? std::optional{std::to_string(own_s)} : std::nullopt;
+    return repl::unmarked_keep_data_time(time_s.value_or(0)).transform([](std::int32_t own_s) {
+        return std::to_string(own_s);
+    });
 }
 
-Status report_lost_data(const Node& source, Deployment& target, Bytes how = "without its data") {
+Status report_lost_data(const Node& source, Deployment& target, Bytes event = "has restarted without its data") {
     KEEL_TRY(const std::uint64_t copied_keys, target.count_all_keys());
     return Error{
-        fmt::format("{} has restarted {}, and the target has {}. To keep those, send the target "
+        fmt::format("{} {}, and the target has {}. To keep those, send the target "
                     "REPLICAOF NO ONE and CONFIG REWRITE now. To migrate what the source has instead, repeat the "
                     "command with --replace",
-                    source.name(), how, counted(copied_keys, "key"))};
+                    source.name(), event, counted(copied_keys, "key"))};
 }
 
 bool receives_stream_of(const client::InfoFields& replica, const client::InfoFields& primary) {
@@ -54,6 +52,12 @@ Error link_failure(Node& source, Node& target, Bytes cause) {
         fmt::format("{} does not replicate from {}: {}. Correct that, or send it REPLICAOF NO ONE and use "
                     "--method scan",
                     target.name(), source.address().text(), cause.empty() ? "see its log for the cause" : cause)};
+}
+
+bool has_other_login(const Deployment& primary, const Deployment& replica) {
+    const client::ConnectionOptions& own = replica.endpoint().connection;
+    const client::ConnectionOptions& passed_on = primary.endpoint().connection;
+    return passed_on.password && (passed_on.password != own.password || passed_on.user != own.user);
 }
 
 // The arguments are invalid, so a server that allows the command only complains about them.
@@ -73,7 +77,8 @@ Result<bool> has_persistence(Node& node) {
 // A replica cannot store a claim. Instead, the failed PSYNC of the probe stays in the source's statistics until it
 // restarts. The uptimes rule out most links that were set up by hand, and most uses of CONFIG RESETSTAT.
 Status check_source_not_emptied(Deployment& source, Deployment& target, bool is_accepted) {
-    auto& [node, info, replicas] = source.first();
+    Node& node = source.first().node;
+    const client::InfoFields& info = source.first().info;
     if (is_accepted) {
         KEEL_TRY(probe_psync(node));
         return {};
@@ -103,16 +108,10 @@ Result<bool> would_restart_empty_target(Node& source, Node& target) {
 
 Status extend_keep_data_time(Node& target) {
     KEEL_TRY(const std::optional<std::int64_t> time_s, read_keep_data_time(target));
-    if (!time_s || *time_s >= kLongKeepDataS) return {};
-    KEEL_TRY(target.call({"CONFIG", "SET", std::string{kKeepDataTime}, std::to_string(*time_s + kKeepDataMarkS)}));
+    if (!time_s || *time_s >= repl::kLongKeepDataS) return {};
+    KEEL_TRY(
+        target.call({"CONFIG", "SET", std::string{kKeepDataTime}, std::to_string(*time_s + repl::kKeepDataMarkS)}));
     KEEL_TRY(target.ask({"CONFIG", "REWRITE"}));  // start_replication() and promote() warn if that is not possible
-    return {};
-}
-
-Status restore_keep_data_time(Node& target) {
-    KEEL_TRY(const std::optional<std::string> own_time, read_own_keep_data_time(target));
-    if (!own_time) return {};
-    KEEL_TRY(target.call({"CONFIG", "SET", std::string{kKeepDataTime}, *own_time}));
     return {};
 }
 
@@ -182,9 +181,7 @@ Status start_replication(Deployment& replica, Deployment& primary) {
 // The commands leave in one packet. Otherwise a restart could make it a replica again, and discard its new writes.
 Status promote(Deployment& replica, const Deployment& primary) {
     Node& node = replica.first().node;
-    const client::ConnectionOptions& own = replica.endpoint().connection;
-    const client::ConnectionOptions& passed_on = primary.endpoint().connection;
-    const bool forgets = passed_on.password && (passed_on.password != own.password || passed_on.user != own.user);
+    const bool forgets = has_other_login(primary, replica);
     KEEL_TRY(const std::optional<std::string> own_time, read_own_keep_data_time(node));
     node.queue({"REPLICAOF", "NO", "ONE"});
     if (own_time) node.queue({"CONFIG", "SET", kKeepDataTime, *own_time});
@@ -205,11 +202,20 @@ Status promote(Deployment& replica, const Deployment& primary) {
     return {};
 }
 
-Status save_earlier_promotion(Node& primary) {
-    KEEL_TRY(CommandStatistics statistics, read_command_statistics(primary));
+Status complete_manual_promotion(Deployment& target, const Deployment& source) {
+    Node& node = target.first().node;
+    KEEL_TRY(const std::optional<std::string> own_time, read_own_keep_data_time(node));
+    if (own_time) {
+        KEEL_TRY(node.call({"CONFIG", "SET", std::string{kKeepDataTime}, *own_time}));
+    }
+    KEEL_TRY(CommandStatistics statistics, read_command_statistics(node));
     const auto has_succeeded = [&](const char* name) { return statistics[name].total > statistics[name].failed; };
-    return has_succeeded("replicaof") || has_succeeded("slaveof") ? save_configuration(primary, kUnsavedPromotion)
-                                                                  : Status{};
+    if (!has_succeeded("replicaof") && !has_succeeded("slaveof")) return {};
+    KEEL_TRY(const std::optional<std::string> password, node.setting("masterauth"));
+    if (has_other_login(source, target) && password == source.endpoint().connection.password) {
+        KEEL_TRY(node.call({"CONFIG", "SET", "masterauth", "", "masteruser", ""}));
+    }
+    return save_configuration(node, kUnsavedPromotion);
 }
 
 Result<LinkState> read_link_state(Node& source, Node& target) {
@@ -232,7 +238,11 @@ Status await_link(Deployment& source, Deployment& target) {
         if (receives_stream_of(replica, primary)) return {};
         if (replica.text("master_link_error").contains("restarted without data")) return report_lost_data(from, target);
         if (replica.text("master_link_error").contains("restarted from older data"))
-            return report_lost_data(from, target, "from an older snapshot");
+            return report_lost_data(
+                from, target,
+                fmt::format("has restarted from an older snapshot, unless the link was down for longer than its "
+                            "repl-backlog-ttl. It has been running for {} s",
+                            source.first().info.text("uptime_in_seconds")));
         const bool is_receiving = replica.text("master_sync_in_progress") == "1";
         if (is_receiving || prepares_snapshot_for_replica(primary)) deadline_ms = steady_ms() + patience_ms;
         if (steady_ms() > deadline_ms) return link_failure(from, to, replica.text("master_link_error"));

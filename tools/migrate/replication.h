@@ -20,8 +20,8 @@ namespace keel::migrate {
 // Also removes the primary's credentials, unless they are the replica's own, undoes extend_keep_data_time(), and saves
 // the configuration.
 [[nodiscard]] Status promote(Deployment& replica, const Deployment& primary);
-// Saves the configuration of a primary that has been a replica, because its file may still say so.
-[[nodiscard]] Status save_earlier_promotion(Node& primary);
+// The rest of promote(), for a target that an operator may have promoted: its file can still name the source.
+[[nodiscard]] Status complete_manual_promotion(Deployment& target, const Deployment& source);
 
 struct LinkState {
     bool is_up = false;  // and it receives the source's stream
@@ -42,7 +42,6 @@ struct LinkState {
 [[nodiscard]] Result<bool> would_restart_empty_target(Node& source, Node& target);
 // Makes a keel replica keep its data for good if its primary restarts empty, also while the tool is not running.
 [[nodiscard]] Status extend_keep_data_time(Node& target);
-[[nodiscard]] Status restore_keep_data_time(Node& target);
 // Lets such a replica resynchronize with its emptied primary.
 [[nodiscard]] Status give_up_kept_data(Node& node);
 

@@ -128,6 +128,11 @@ Result<std::int64_t> count_expirations(Migration& migration) {
     return total;
 }
 
+// A replica advances its offset past a command that it does not know.
+Result<std::int64_t> count_skipped_commands(Deployment& replica) {
+    return replica.sum("stats", "unexpected_error_replies");
+}
+
 // A replica also ignores its min-replicas-to-write.
 Status check_enough_replicas(Node& target, bool source_will_follow) {
     KEEL_TRY(const std::optional<std::string> needed, target.setting("min-replicas-to-write"));
@@ -244,6 +249,7 @@ class Switch {
     }
 
     Status prepare_by_scan() {
+        KEEL_TRY(migration_.fence_stage == FenceStage::committed ? Status{} : record_new_switch(migration_.target));
         KEEL_TRY(migration_.restore_notifications());
         KEEL_TRY(const PassResult pass, tracker_.prepare());
         print_result(fmt::format("Compared {}, and corrected {}.", counted(pass.keys, "key"), pass.corrected));
@@ -258,12 +264,15 @@ class Switch {
                 "Redis does not replicate a VADD that updates an element. Send the target REPLICAOF NO ONE, and add "
                 "--method scan --replace. If no VADD has updated an element, add --method replication instead"};
         const auto catch_up = [this] { return await_source_offset(); };
+        KEEL_TRY(const std::int64_t skipped_before, count_skipped_commands(migration_.target));
         KEEL_TRY(const Verification verification, verify_data(migration_.source, migration_.target, catch_up));
         print_verification(verification);
         if (verification.differences.count > 0)
             return Error{
                 "the target differs from the source, so nothing was switched. To copy the data in another way, "
                 "send the target REPLICAOF NO ONE, and add --method scan --replace"};
+        harmless_skips_ = verification.changing == 0 ? skipped_before : 0;
+        KEEL_TRY(check_no_skipped_commands());
         KEEL_TRY(check_memory_limit(migration_.target.first().node));
         KEEL_TRY(source_can_follow_, can_follow_target(migration_));
         return check_enough_replicas(migration_.target.first().node, source_can_follow_ && fence_);
@@ -314,21 +323,32 @@ class Switch {
         return {};
     }
 
-    // With replication, the equal replication ID and offset already prove all this.
+    Status check_no_skipped_commands() {
+        KEEL_TRY(const std::int64_t skipped, count_skipped_commands(migration_.target));
+        if (skipped <= harmless_skips_) return {};
+        return Error{
+            "the target could not execute some of the source's writes, and its log names them. Stop using those "
+            "commands, send the target REPLICAOF NO ONE, and add --method scan --replace"};
+    }
+
     Status check_before_commit() {
-        if (method_ == Method::replication) return check_interrupt();
+        if (method_ == Method::replication) {  // the equal replication ID and offset already prove the rest
+            KEEL_TRY(check_no_skipped_commands());
+            return check_interrupt();
+        }
         KEEL_TRY(migration_.source.check_unchanged());
         KEEL_TRY(migration_.target.check_unchanged());
         KEEL_TRY(const std::optional<Claim> claim, read_claim(migration_.target));
         if (!claim || !claim->is_own) return Error{"the target was flushed or taken over during the switch"};
         KEEL_TRY(check_no_client_writes(migration_.target, claim->baseline));
+        target_id_ = claim->switch_id;
         KEEL_TRY(tracker_.restore_notifications());  // before the commit saves the configuration
         return check_interrupt();
     }
 
     Status commit_and_release() {
         if (fence_) {
-            KEEL_TRY(fence_->commit(options_.target));
+            KEEL_TRY(fence_->commit(target_id_));
         }
         return method_ == Method::scan ? delete_claim(migration_.target)
                                        : promote(migration_.target, migration_.source);
@@ -392,10 +412,12 @@ class Switch {
     std::optional<Fence> fence_;  // none with --writers-stopped
     ChangeTracker tracker_{migration_.source, migration_.target, [this] { return check_deadline(); }};
     std::int64_t deadline_ms_ = INT64_MAX;
-    std::int64_t early_fence_ms_ = INT64_MAX;  // before a short pause ends
+    std::int64_t early_fence_ms_ = INT64_MAX;         // before a short pause ends
+    std::string target_id_ = options_.target.name();  // as Migration::target_id() will find it
     std::string state_at_start_;
     std::optional<std::string> write_calls_at_start_;
     std::uint64_t corrected_keys_ = 0;  // by the final pass
+    std::int64_t harmless_skips_ = 0;   // those before a verification that has compared every key
     bool source_can_follow_ = false;
 };
 
@@ -419,11 +441,12 @@ Status confirm_finished(const Options& options, Migration& migration) {
 }
 
 // The target of a rehearsal is still a copy, although clients may write to another one.
-Status check_same_target(const Options& options, Deployment& source) {
-    KEEL_TRY(const bool is_other, is_committed_to_other(source, options.target));
+Status check_same_target(Migration& migration) {
+    KEEL_TRY(const bool is_other, is_committed_to_other(migration.source, migration.target_id()));
     if (!is_other) return {};
-    return Error{fmt::format("the source was switched to a target other than {}. Name it as that switch did",
-                             options.target.name())};
+    return Error{
+        fmt::format("the source was switched to a target other than {}. Name the target of that switch in the same way",
+                    migration.target.endpoint().name())};
 }
 
 // Afterwards, no earlier run can release the target.
@@ -431,8 +454,14 @@ Status check_unreleased(const Options& options) {
     KEEL_TRY(Deployment target, Deployment::connect(options.target));
     KEEL_TRY(disconnect_other_runs(target));
     KEEL_TRY(Migration migration, Migration::inspect(options));
-    if (migration.current_method()) return check_same_target(options, migration.source);
-    return Error{"the switch is finished. To move back, run sync and switch with SOURCE and TARGET exchanged"};
+    const std::optional<Method> method = migration.current_method();
+    if (!method)
+        return Error{"the switch is finished. To move back, run sync and switch with SOURCE and TARGET exchanged"};
+    KEEL_TRY(check_same_target(migration));
+    // A crash of the target can bring back the claim of a finished switch.
+    const Status is_unused =
+        method == Method::scan ? check_no_client_writes(migration.target, migration.claim->baseline) : Status{};
+    return is_unused ? Status{} : Error{"clients may already write to the target"};
 }
 
 // A run that was killed has left them enabled.
@@ -453,7 +482,7 @@ Result<ExitStatus> run_switch(const Options& options) {
         KEEL_TRY(confirm_finished(options, migration));
         return ExitStatus::success;
     }
-    if (const Status same = check_same_target(options, migration.source); !same)
+    if (const Status same = check_same_target(migration); !same)
         return Error{fmt::format("{}. {}", same.error().text(), kManualRemedy)};
     KEEL_TRY(const Method method, migration.plan(options));
     Switch procedure{options, migration, method};

@@ -9,12 +9,27 @@
 #include "tools/migrate/commands.h"
 #include "tools/migrate/console.h"
 #include "tools/migrate/follower.h"
+#include "tools/migrate/key_walk.h"
 #include "tools/migrate/replication.h"
 #include "tools/migrate/settings_comparison.h"
 
 namespace keel::migrate {
 
 namespace {
+
+// A switch without a fence, an eviction and a flush all leave a target without a claim.
+Status check_claim_was_not_lost(Migration& migration) {
+    KEEL_TRY(const std::int64_t evicted_keys, migration.target.sum("stats", "evicted_keys"));
+    if (evicted_keys > 0)
+        return Error{
+            fmt::format("the target has evicted keys, and no longer has the key {}. Unless a switch has finished, "
+                        "raise the target's maxmemory, and repeat the command with --replace",
+                        kClaimKey)};
+    KEEL_TRY(const std::uint64_t keys, migration.target.count_all_keys());
+    KEEL_TRY(const std::uint64_t source_keys, migration.source.count_all_keys());
+    if (keys == 0 && source_keys > 0) return Error{"the target was flushed. Repeat the command to copy the data again"};
+    return {};
+}
 
 class SyncRun {
   public:
@@ -78,6 +93,9 @@ class SyncRun {
         const bool is_under_way =
             migration.current_method().has_value() || (migration.claim && migration.claim->is_own);
         const bool was_released = !is_under_way && migration.target.process_ids() == target_ids_;
+        if (was_released && !migration.claim && !migration.is_finished() && !migration.is_fenced()) {
+            KEEL_TRY(end_without_fence(migration));
+        }
         if (migration.is_finished() || migration.is_fenced() || was_released ||
             (migration.claim && !migration.claim->is_own)) {
             print_result("Stopped following, because a switch or another command has taken over the target.");
@@ -94,6 +112,18 @@ class SyncRun {
         return follow(migration);
     }
 
+    // After `switch --writers-stopped`, or after an operator has ended the migration by hand.
+    Status end_without_fence(Migration& migration) const {
+        if (options_.method == Method::scan) {
+            if (has_enabled_notifications_) disable_notifications(migration.source);  // their record was in the claim
+            KEEL_TRY(check_claim_was_not_lost(migration));
+        } else if (migration.target.first().info.text("role") == "master") {
+            KEEL_TRY(complete_manual_promotion(migration.target, migration.source));
+        }
+        print_warning("the source still accepts writes, which no longer reach the target");
+        return {};
+    }
+
     Result<ExitStatus> follow(Migration& migration) {
         report_failure();
         target_ids_ = migration.target.process_ids();
@@ -101,7 +131,10 @@ class SyncRun {
     }
 
     Result<ExitStatus> follow_by_scan(Migration& migration) {
-        const auto record = [&] { return record_notifications(migration.target, true); };
+        const auto record = [&] {
+            has_enabled_notifications_ = true;
+            return record_notifications(migration.target, true);
+        };
         KEEL_TRY(ChangeListener listener, ChangeListener::subscribe(migration.source, record));
         if (!listener.limitation().empty() && !options_.once)
             print_warning(listener.limitation() + ". Changes are found by repeated passes, so the lag can be long");
@@ -127,6 +160,7 @@ class SyncRun {
 
     Options options_;  // after the first attempt, with the chosen method and without --replace
     bool has_begun_ = false;
+    bool has_enabled_notifications_ = false;
     std::string target_ids_;
     std::string failure_;
     std::string reported_failure_;

@@ -13,7 +13,9 @@ namespace keel::migrate {
 namespace {
 
 // The beginnings of the names of the tool's own writes. The operator may also create search indexes, and move slots.
-constexpr Bytes kOwnWrites = "restore unlink function| ft. migrate cluster| trimslots";
+constexpr Bytes kOwnWrites =
+    "restore unlink function| ft._ ft.alias ft.alter ft.config ft.create ft.dict ft.drop ft.syn migrate cluster| "
+    "trimslots";
 
 // What a replica also counts for them, and for expiry.
 constexpr Bytes kReplicatedWrites = "del hdel hmset flush pexpireat hpexpireat";
@@ -60,9 +62,10 @@ Status compare_client_writes(Deployment& target, const Baseline& before, const B
         }
         // A restart and CONFIG RESETSTAT begin again at 0.
         if (count != 0 && count != integer_field(earlier, term))
-            return would_delete(
-                fmt::format("clients have written to {} before the switch, and copying would undo their writes",
-                            target.shards()[shard].node.name()));
+            return would_delete(fmt::format(
+                "clients have written to {} before the switch, and copying would undo their writes. Its INFO "
+                "commandstats lists the commands, of which SORT, GEORADIUS, BITFIELD and GETEX count too",
+                target.shards()[shard].node.name()));
     }
     return {};
 }
@@ -99,7 +102,8 @@ Status check_source_kept_its_data(Deployment& source, Deployment& target, const 
         const Shard& shard = source.shards()[i];
         const bool was_replica =
             source.kind() != Deployment::Kind::single && shard.info.text("total_net_repl_input_bytes") != "0";
-        if (is_new(shard) && !was_replica && copied[i] > 0 &&
+        const bool has_joined = !shard.node_id.empty() && !before.source_ids.contains(shard.node_id);
+        if (is_new(shard) && !was_replica && !has_joined && copied[i] > 0 &&
             repl::may_have_started_without_aof(shard.info.text("aof_enabled"), shard.info.text("aof_rewrites")))
             return would_delete(fmt::format(
                 "{} has restarted, possibly without an AOF, so the target may have newer data", shard.node.name()));
@@ -110,7 +114,7 @@ Status check_source_kept_its_data(Deployment& source, Deployment& target, const 
 }  // namespace
 
 Result<Baseline> read_baseline(Deployment& source, Deployment& target) {
-    Baseline baseline{.source_ids = source.process_ids()};
+    Baseline baseline{.source_ids = source.process_ids() + source.node_ids()};
     KEEL_TRY(baseline.client_writes, read_client_writes(target));
     return baseline;
 }
