@@ -101,6 +101,8 @@ void GroupSearch::tick() {
     find_own_entry();
     if (node_.follows() || node_.voters().record().voters.formed || !table().is_configured()) is_founder_ = false;
     if (node_.follows() || node_.voters().has_list()) is_chosen_ = false;
+    if (const std::optional<Address> suspect = node_.voters().peers().take_suspect())
+        host_.ask_peer(*suspect, format_peer_question(clock_.steady_us()));
     if (!node_.voters().active() || table().entries().empty()) return;
     ask_peers();
     act();

@@ -122,6 +122,8 @@ void PeerTable::begin() {
     loaded_.clear();
     unconfirmed_.clear();
     former_.reset();
+    suspect_.reset();
+    asked_suspect_.reset();
     identity_ = Identity::original;
     begun_us_ = clock_.steady_us();
     begun_epoch_ = record_.epoch;
@@ -189,7 +191,17 @@ std::optional<Address> PeerTable::find_own_entry(std::int32_t port) const {
     return listed != nullptr && may_be_own(listed->address) ? std::optional{listed->address} : std::nullopt;
 }
 
+std::optional<Address> PeerTable::take_suspect() {
+    if (suspect_) asked_suspect_ = suspect_;
+    return std::exchange(suspect_, std::nullopt);
+}
+
 void PeerTable::on_answer(const Address& peer, PeerState state) {
+    if (asked_suspect_ == peer) {
+        asked_suspect_.reset();
+        const bool is_twin = state.id == record_.id && !is_self(state);
+        if (is_twin && state.role == PeerState::Role::leader && state.epoch >= record_.epoch) note_copy();
+    }
     if (former_ && former_->address == peer) former_->last = state;
     const auto entry = std::ranges::find(entries_, peer, &Entry::address);
     if (entry == entries_.end()) return;

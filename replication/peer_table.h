@@ -15,7 +15,7 @@
 //   2. It contacts an address of its voter file that the setting lacks only after a sign that this address belongs to the
 //      listed group. So a group on copied directories never reaches the original one.
 //   3. If two servers with one voter id still reach the primary, it tells the later one that it is a copy (voter_acks.h).
-//      So is a server that finds a primary with its own id.
+//      So is a server that finds a primary with its own id: by its later epoch, or by asking it.
 //
 // Not here: what a server without a group does with the answers (group_search.h).
 #pragma once
@@ -100,6 +100,10 @@ class PeerTable {
     void note_own_leader(std::uint64_t epoch) {
         if (epoch > begun_epoch_) note_copy();
     }
+    // A voter replicates from a server with this voter id. That may also be an earlier process of this server.
+    void note_suspect(const Address& address) { suspect_ = address; }
+    // The address to ask once, with or without the setting.
+    [[nodiscard]] std::optional<Address> take_suspect();
     // Its address in the voter file, while that has to be asked too.
     [[nodiscard]] const Entry* former() const {
         return identity_ == Identity::unknown && former_ ? &*former_ : nullptr;
@@ -147,6 +151,8 @@ class PeerTable {
     std::uint64_t digest_ = 0;
     Identity identity_ = Identity::original;
     std::optional<Entry> former_;
+    std::optional<Address> suspect_;
+    std::optional<Address> asked_suspect_;
     std::vector<Address> loaded_;       // of the other voters in the voter file
     std::vector<Address> unconfirmed_;  // of those, by rule 2
     std::int64_t begun_us_ = 0;

@@ -86,9 +86,16 @@ const Replica* VoterAcks::expel_copy(Bytes own_id) {
 
 const Replica* VoterAcks::find(const Voter& voter) const {
     const auto& all = replicas_.all();
-    const auto found =
+    auto found =
         std::find_if(all.rbegin(), all.rend(), [&voter](const auto& replica) { return replica->voter == voter.id; });
-    if (epoch_ == 0 || found == all.rend() || !(*found)->is_online() || (*found)->epoch != epoch_) return nullptr;
+    if (epoch_ == 0 || found == all.rend()) return nullptr;
+    // A copy that is still synchronizing, or whose machine is off, must not hide the original.
+    const auto outlives_newest = [&newest = **found](const Replica* older) {
+        return older->voter == newest.voter && older->node != newest.node &&
+               older->epoch_acked_us > std::max(newest.connected_us, newest.epoch_acked_us) + kQuorumTimeoutUs;
+    };
+    if (const auto older = std::find_if(found + 1, all.rend(), outlives_newest); older != all.rend()) found = older;
+    if (!(*found)->is_online() || (*found)->epoch != epoch_) return nullptr;
     if (has_left(voter) || voter.id == unsaved_voter_) return nullptr;
     const bool has_duplicate =
         std::any_of(all.begin(), all.end(), [&](const auto& other) { return is_duplicate(**found, *other); });

@@ -40,7 +40,8 @@ class VoterAcks {
     void note_departure(const std::string& voter) { departed_.insert(voter); }
     [[nodiscard]] bool has_left(const Voter& voter) const { return departed_.contains(voter.id); }
 
-    // The voter's newest connection, if it has acknowledged anything in this epoch.
+    // The voter's newest connection, if it has acknowledged anything in this epoch. That of an older twin replaces it while
+    // only that one acknowledges.
     [[nodiscard]] const Replica* find(const Voter& voter) const;
     // The same, if it has done so within the last two seconds.
     [[nodiscard]] const Replica* find_responsive(const Voter& voter) const;

@@ -385,8 +385,10 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     probes_.on_answer(voter, answer);
     // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
     const auto* const primary = std::get_if<KnownPrimary>(&answer);
-    if (primary != nullptr && primary->id == record_.id && primary->epoch > acks_.last_led_epoch())
+    if (primary != nullptr && primary->id == record_.id && primary->epoch > acks_.last_led_epoch()) {
         peers_.note_own_leader(primary->epoch);
+        if (primary->address && !primary->address->host.empty()) peers_.note_suspect(*primary->address);
+    }
     if (primary != nullptr && primary->address) peers_.note_member(*primary->address);
     if (primary != nullptr && primary->id != voter && primary->epoch == record_.epoch && primary->address &&
         node_.replicates_from(*primary->address) && rules_.ignores_lone_primary)
@@ -500,6 +502,9 @@ std::optional<std::string> VoterGroup::accept_primary(const VoterGreeting& greet
         if (is_id(followed_) && followed_ != record_.id) report_higher_epoch({followed_, node_.primary()});
         return fmt::format("its epoch is {}, and this server has voted in epoch {}", epoch, record_.epoch);
     }
+    // With a link, this server would never begin the pre-vote that finds its twin.
+    if (has_list() && upstream_primary_ == record_.id && epoch > acks_.last_led_epoch())
+        return "it replicates from a server with this server's voter ID";
     primary_epoch_ = epoch;
     catch_up_ = greeting.end;
     greeted_ = *list;
@@ -682,6 +687,12 @@ void VoterGroup::tick_as_primary() {
     else
         publisher_.maybe_form();
     std::erase_if(seen_at_, [this](const auto& seen) { return record_.voters.find(seen.first) == nullptr; });
+    // The last server to connect may have been a copy that has gone.
+    for (auto& [id, address] : seen_at_) {
+        const Replica* const replica = acks_.find_responsive(*record_.voters.find(id));
+        if (replica != nullptr && replica->port != 0 && !replica->host.empty())
+            address = {replica->host, replica->port};
+    }
     contact_voters();
     publisher_.maybe_publish_status(state_as_primary());
 }

@@ -4,6 +4,7 @@
 import contextlib
 import itertools
 import shutil
+import signal
 import subprocess
 import time
 
@@ -13,7 +14,7 @@ import cluster_tool
 from keel import BINARY, free_port, info_of, keel_only, plain_only, stopped, wait_for
 from levels import call, code, voter_group
 from metrics_port import get, problems
-from peer_groups import crash, empty_directory, peer_group, peer_list, primary_of, start_peer, state
+from peer_groups import crash, empty_directory, fail_over, peer_group, peer_list, primary_of, start_peer, state
 from surroundings import Hosts
 
 pytestmark = [keel_only, plain_only]
@@ -307,7 +308,8 @@ def test_the_old_machine_of_a_moved_voter_stays_out(start, tmp_path, absence):
     wait_for(lambda: moved.info("replication")["role"] == "master", 30)
 
 
-def test_a_server_whose_twin_has_become_the_primary_stays_out(start, tmp_path):
+@pytest.mark.parametrize("former_primary", ["dead", "a replica"])
+def test_a_server_whose_twin_has_become_the_primary_stays_out(start, tmp_path, former_primary):
     primary, old, third = peer_group(start)
     directory, port = copy_of(old, tmp_path), free_port()
     with stopped(old):
@@ -316,8 +318,41 @@ def test_a_server_whose_twin_has_become_the_primary_stays_out(start, tmp_path):
         wait_for_voters([primary, moved, third])
         assert call(primary, "FAILOVER", "TO", "127.0.0.1", moved.port) == "OK"
         wait_for(lambda: moved.info("replication")["role"] == "master", 30)
-        crash(primary)
-    wait_for(lambda: "stays out of the group" in old.info("replication").get("consistency_peers_problem", ""), 40)
+        if former_primary == "dead":
+            crash(primary)
+        else:
+            assert primary_of([primary, moved, third]) is moved
+    wait_for(lambda: is_out(old), 40)
+
+
+def is_out(server):
+    return "stays out of the group" in server.info("replication").get("consistency_peers_problem", "")
+
+
+def test_a_copy_of_a_primary_without_a_list_of_peers_cannot_take_over(start, tmp_path):
+    servers = voter_group(start)
+    copy = start({"consistency-voters": 3, "dir": copy_of(servers[0], tmp_path)}, ready="loading")
+    wait_for(lambda: is_out(copy), 40)
+    assert call(copy, "REPLICAOF", "NO", "ONE") != "OK" and primary_of(servers) is servers[0]
+
+
+@pytest.mark.parametrize("end", ["killed", "frozen"])
+def test_a_copy_that_has_gone_does_not_hide_its_original(start, tmp_path, end):
+    primary, original, _ = servers = voter_group(start)
+    directory = copy_of(original, tmp_path)
+    with stopped(original):  # so that the copy is not expelled
+        copy = start({"consistency-voters": 3, "dir": directory, "replicaof": "127.0.0.1 %d" % primary.port}, ready="loading")
+        wait_for(lambda: copy.info("replication").get("master_link_status") == "up", 30)
+        copy.kill(signal.SIGSTOP)
+    try:
+        if end == "killed":
+            crash(copy)
+        time.sleep(3)  # until its acknowledgements are outdated
+        assert primary_of(servers) is primary
+        fail_over(primary, original)
+    finally:
+        if end == "frozen":
+            crash(copy)
 
 
 def test_copies_that_announce_the_addresses_of_their_originals_stay_out(start, tmp_path):
