@@ -64,7 +64,7 @@ struct Connection final : Session {
     bool rereads = false;        // in the same list: its socket was not read empty
     bool unread = false;         // the same, but it is not in the list: it is read when it goes on
     bool hung_up = false;        // EPOLLRDHUP was seen: behind what is read stands the end
-    bool has_waited = false;     // it has been parked and woken at least once
+    bool has_waited = false;     // its current requests may have waited while it was parked
     bool more_behind =
         false;  // that end, or what a read can't reach: it stops at an urgent byte or a passed descriptor
     bool large_unknown = false;  // in the list of those who have not authenticated and hold a large request

@@ -40,6 +40,11 @@ constexpr std::size_t kLargeInputBytes = std::size_t{1} << 20;
     return true;
 }
 
+bool has_earlier_input(const Connection& connection) {
+    return connection.parked != Parked::no || connection.resumed || connection.rereads || connection.unread ||
+           connection.reading || !connection.input.empty();
+}
+
 }  // namespace
 
 // ---- Events ----
@@ -82,6 +87,8 @@ void InputReader::on_ready(Connection& connection, std::uint32_t ready, const Re
     if ((ready & EPOLLOUT) != 0) deps_.write_queue.add(connection);
     if ((ready & (EPOLLRDHUP | EPOLLPRI)) != 0) [[unlikely]]
         note_behind(connection, ready);
+    if (connection.has_waited) [[unlikely]]
+        connection.has_waited = has_earlier_input(connection);
     if (ahead.at != nullptr) return take_received(connection, ahead);
     if ((ready & EPOLLIN) != 0) {
         const bool must_queue = deps_.budget.spent() || connection.handshake != Handshake::none;

@@ -174,7 +174,9 @@ void Shares::charge(Session& session, const Call& call, std::uint64_t reply_byte
     cost.bytes_in = call.request_bytes;
     if (session.share.of->owes_turn_to(session)) session.share.of->owed_ticket_ = 0;
     session.share.ticket = 0;
-    const bool was_dropped = session.is_unreachable && call.command != nullptr && call.command->is(Flag::readonly);
+    const bool was_dropped =
+        call.command != nullptr && ((session.is_unreachable && call.command->is(Flag::readonly)) ||
+                                    (session.close_after_reply && call.command->is(Flag::blocking)));
     if (!was_dropped && !never_waits(session, call)) session.share.of->charge(cost, clock_.steady_us());
 }
 

@@ -116,6 +116,8 @@ struct UserCeiling {
         // The user's other connections keep it in debt, so a sliced command would miss each of its turns.
         const bool has_turn = server.precomputations.has_turn(session);
         if (has_turn && share.owes_turn_to(session)) return Verdict::pass;
+        // It has passed before, and would miss the pause that the readers of its key make for it.
+        if (server.write_gate.has_deferred(session)) return Verdict::pass;
         const bool is_read = call.command != nullptr && call.command->is(Flag::readonly) && !session.in_transaction();
         if (session.is_unreachable && is_read) return request.refuse(kDisconnected);
         share.park(session, /*misses_turn=*/has_turn);
@@ -123,15 +125,21 @@ struct UserCeiling {
     }
 };
 
-// Without the wait, the command would have blocked, and ended with its connection. Now it could take a later element.
+// Without the wait, the command might have blocked, and ended with its connection. Now it could take a later element. The
+// requests behind it may depend on it, so they are dropped too.
 struct DepartedClient {
     static constexpr Origin kOrigins = Origin::client;
     static bool applies_to(const Call& call) { return call.command->is(Flag::blocking); }
     template <Origin>
     static Verdict check(auto& server, Session& session, Request& request) {
         const bool may_pop = request.command().is(Flag::write) && !session.in_transaction();
-        return may_pop && server.clients.has_left_while_waiting(session) ? request.refuse(kDisconnected)
-                                                                         : Verdict::pass;
+        if (!may_pop || !server.clients.has_left_while_waiting(session)) return Verdict::pass;
+        const auto is_block_option = [](Bytes word) { return equal_nocase(word, "block"); };
+        if (request.command().spec().name == "xreadgroup" &&
+            std::ranges::none_of(request.call().words, is_block_option))
+            return Verdict::pass;
+        session.close_after_reply = true;
+        return request.refuse(kDisconnected);
     }
 };
 

@@ -203,7 +203,7 @@ bool PartialFlushes::work() {
         cancel();  // invariant 1
         return true;
     }
-    if (server_.clock.steady_us() < next_slice_us_) return false;
+    if (server_.clock.steady_us() < next_slice_us_ && !has_release()) return false;
     if (!run_slice()) return true;
     std::erase_if(waiting_, [this](std::uint64_t id) { return server_.clients.find(id) == nullptr; });
     for (const std::uint64_t id : waiting_) swept_[id] = server_.clients.find(id)->commands;
@@ -220,6 +220,7 @@ bool PartialFlushes::run_slice() {
     const std::int64_t started_us = server_.clock.steady_us();
     const std::int64_t delay_us = server_.settings.debug.slice_delay_us;
     next_slice_us_ = started_us + std::max(kSweepRetryUs, delay_us);
+    seen_releases_.reset();
     if (server_.migrations.has_locks()) return false;
     server_.dispatcher.drain_effects();
     for (auto& [db, job] : jobs_) job.sweep->observe();
@@ -236,7 +237,10 @@ bool PartialFlushes::run_slice() {
                 const OwnWriteScope scope{server_.own_writes, OwnWrite::ordinary};
                 progress = job.sweep->step(job.is_lazy);
             }
-            if (progress == FlushSweep::Progress::waiting) return false;
+            if (progress == FlushSweep::Progress::waiting) {
+                seen_releases_ = server_.keyspace.views.releases;
+                return false;
+            }
             if (progress == FlushSweep::Progress::working && server_.clock.steady_us() >= end_us) {
                 next_slice_us_ = started_us + delay_us;
                 return false;
@@ -246,7 +250,12 @@ bool PartialFlushes::run_slice() {
     return true;
 }
 
+bool PartialFlushes::has_release() const {
+    return seen_releases_ && *seen_releases_ != server_.keyspace.views.releases;
+}
+
 std::int64_t PartialFlushes::next_work_us(std::int64_t now_us) const {
+    if (has_release()) return now_us;
     std::int64_t next_us = kNeverUs;
     for (const auto& [db, job] : jobs_) next_us = std::min(next_us, job.is_running ? next_slice_us_ : job.expires_us);
     return std::max(now_us, next_us);
@@ -260,6 +269,7 @@ void PartialFlushes::readmit_all() {
 void PartialFlushes::cancel() {
     jobs_.clear();
     unmarked_db_.reset();
+    seen_releases_.reset();
     readmit_all();
 }
 

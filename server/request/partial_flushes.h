@@ -69,6 +69,8 @@ class PartialFlushes final : public Service, public Flusher {
     void abort_slot_migrations() const;
     // Returns whether all running sweeps are done.
     [[nodiscard]] bool run_slice();
+    // Readers that take turns would pin its key again before the next retry.
+    [[nodiscard]] bool has_release() const;
     void readmit_all();
     void cancel();
 
@@ -80,6 +82,7 @@ class PartialFlushes final : public Service, public Flusher {
     std::map<std::uint64_t, std::uint64_t> swept_;
     std::optional<int> unmarked_db_;  // of the requests since the last slice; -1: several databases
     std::int64_t next_slice_us_ = 0;
+    std::optional<std::uint64_t> seen_releases_;  // while a sweep waits for a key that is being read
 };
 
 }  // namespace keel

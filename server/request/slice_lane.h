@@ -40,6 +40,12 @@ class SliceLane {
     // The pause begins when all commands have ended. Writers are resumed in the next iteration, and run in the one after it.
     void pause_for_writer() { idle_iterations_ = std::max(idle_iterations_, 2); }
 
+    // On a busy server, a writer that was resumed may need more iterations than that. It gets up to a second.
+    [[nodiscard]] bool may_extend_pause() const {
+        constexpr std::int64_t kMaxPauseUs = 1'000'000;
+        return idle_iterations_ > 0 && !is_draining() && paused_us_ < kMaxPauseUs;
+    }
+
     // Instead of release().
     void detach() {
         is_taken_ = false;

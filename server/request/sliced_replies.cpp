@@ -197,7 +197,10 @@ void SlicedReplies::run_slice() {
     if (requeue_us_ != kNeverUs && server_.clock.steady_us() >= requeue_us_) requeue_postponed();
     if (server_.role.is_replica && server_.loop.has_replication_work())
         lanes_[1].turns.prolong_pause_by_time(kStreamShare);
-    for (Lane& lane : lanes_) lane.turns.work(server_.clock.steady_us());
+    for (Lane& lane : lanes_) {
+        if (lane.turns.may_extend_pause() && server_.write_gate.has_queued_writer()) lane.turns.pause_for_writer();
+        lane.turns.work(server_.clock.steady_us());
+    }
     abort_queries_that_delay_voter();
     if (lanes_[1 - next_lane_].running != nullptr) next_lane_ = 1 - next_lane_;
     if (lanes_[next_lane_].running != nullptr) continue_running(lanes_[next_lane_]);

@@ -31,7 +31,29 @@ bool WriteGate::prepare_keys(Footprint& footprint) {
 
 void WriteGate::defer(Session& session) {
     ++server_.stats.write_delays;
+    deferred_[session.id] = session.commands;
     server_.waiters.defer(session, WaitReason::read_view);
+}
+
+bool WriteGate::has_deferred(const Session& session) const {
+    const auto found = deferred_.find(session.id);
+    return found != deferred_.end() && found->second == session.commands;
+}
+
+bool WriteGate::has_queued_writer() {
+    forget_finished_requests();
+    return std::ranges::any_of(deferred_, [this](const auto& one) {
+        const Session& session = *server_.clients.find(one.first);
+        const bool is_postponed = session.parked == Parked::output && session.output.bytes() == 0;
+        return ClientSet::is_queued(session) || is_postponed;
+    });
+}
+
+void WriteGate::forget_finished_requests() {
+    std::erase_if(deferred_, [this](const auto& one) {
+        const Session* const session = server_.clients.find(one.first);
+        return session == nullptr || session->commands != one.second;
+    });
 }
 
 bool WriteGate::has_release() const { return seen_releases_ != server_.keyspace.views.releases; }
@@ -39,6 +61,7 @@ bool WriteGate::has_release() const { return seen_releases_ != server_.keyspace.
 bool WriteGate::resume_writers() {
     if (!has_release()) return false;
     seen_releases_ = server_.keyspace.views.releases;
+    forget_finished_requests();
     server_.waiters.readmit_all(WaitReason::read_view);
     return true;
 }

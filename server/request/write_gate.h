@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 
 #include "server/core/footprint.h"
 
@@ -32,9 +33,16 @@ class WriteGate {
     [[nodiscard]] bool has_release() const;
     // Resumes all waiting clients if so, and returns true.
     bool resume_writers();
+    // Whether the session's current request has waited here.
+    [[nodiscard]] bool has_deferred(const Session& session) const;
+    // Whether a writer that was resumed still waits for the event loop.
+    [[nodiscard]] bool has_queued_writer();
 
   private:
+    void forget_finished_requests();
+
     Server& server_;
+    std::map<std::uint64_t, std::uint64_t> deferred_;  // Session::commands at that moment, by session id
     std::uint64_t seen_releases_ = 0;
 };
 

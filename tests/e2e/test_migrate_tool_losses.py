@@ -232,15 +232,15 @@ def test_a_source_that_restarts_from_its_aof_is_followed(start):
 
 
 def test_a_write_that_the_old_server_cannot_execute_stops_the_move_back(start):
-    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    old, new = start_server(start, "redis-7.0", {"rename-command": 'APPEND ""'}), start_server(start, "keel")
     add_keys(old, "key", 10)
     run("switch", old, new)
     with Tripwire() as tripwire:
         source = tripwire.proxy(new)
         wait_for(lambda: old.info("replication")["master_link_status"] == "up", 30)
-        tripwire.before_next_pause = lambda: call(new, "HSETEX", "session", "EX", 3600, "FIELDS", 1, "name", "ann")
+        tripwire.before_next_pause = lambda: call(new, "APPEND", "name", "ann")
         assert "could not execute some of the source's writes" in run("switch", source, old, status=1)
-    assert accepts_writes(new) and call(new, "HGET", "session", "name") == b"ann"
+    assert accepts_writes(new) and call(new, "GET", "name") == b"ann"
 
 
 @pytest.mark.parametrize("kind, is_running", [("keel", False), ("keel", True), ("redis-7.0", True)])

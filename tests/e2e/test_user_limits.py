@@ -16,7 +16,7 @@ from group import QUICK, linked, together
 from keel import config_get, free_port, info_of, keel_only, plain_only, stopped, tls_client, wait_for
 from levels import AOF, single_voter
 from resp import Client, Error, encode
-from slicing import HOLD_US, set_delay
+from slicing import HOLD_US, set_delay, wait_for_blocked
 
 pytestmark = keel_only
 
@@ -211,6 +211,63 @@ def test_nor_does_one_that_follows_a_sliced_command(start):
         set_delay(c, 0)
         wait_for(lambda: usage(c)["connections"] == 0)
         assert c("LLEN", "jobs") == 1
+
+
+def test_the_requests_behind_such_a_command_do_not_run(start):
+    server = start(USERS)
+    with server.client() as c:
+        app = login(server)
+        c("LPUSH", "source", "job")
+        block_user(c, app)
+        app.socket.sendall(encode("BRPOPLPUSH", "source", "target", 1) + encode("DEL", "source"))
+        wait_until_throttled(c)
+        app.close()
+        server.wait_until_idle()
+        assert c("CONFIG", "SET", "user-limit", "app") == "OK"
+        wait_for(lambda: usage(c)["connections"] == 0)
+        assert c("LLEN", "source") + c("LLEN", "target") == 1
+
+
+@plain_only
+def test_a_client_that_closes_its_sending_side_is_served_although_it_has_waited_earlier(start):
+    server = start(USERS)
+    with server.client() as c:
+        app = login(server)
+        assert app("BLPOP", "jobs", 0.01) is None and c("LPUSH", "jobs", "job") == 1
+        server.wait_until_idle()
+        with stopped(server):
+            app.send("BLPOP", "jobs", 1)
+            app.socket.shutdown(socket.SHUT_WR)
+        assert app.read() == [b"jobs", b"job"]
+
+
+@plain_only
+def test_so_is_its_read_of_a_group_that_cannot_block(start):
+    server = start(USERS)
+    with server.client() as c:
+        app = login(server)
+        c.pipeline([["XADD", "s", "1-1", "a", "b"], ["XGROUP", "CREATE", "s", "g", 0]])
+        block_user(c, app)
+        app.send("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
+        app.socket.shutdown(socket.SHUT_WR)
+        wait_until_throttled(c)
+        assert c("CONFIG", "SET", "user-limit", "app") == "OK"
+        assert app.read() == [[b"s", [[b"1-1", [b"a", b"b"]]]]]
+
+
+def test_a_write_that_has_waited_for_a_reader_is_not_throttled_afterwards(start):
+    server = start({**USERS, "user-limit": "app bandwidth 100"})
+    with server.client() as c:
+        c("EVAL", "for i = 1, 30000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        set_delay(c, HOLD_US)
+        reader, writer, spender = login(server, "other"), login(server), login(server)
+        reader.send("SMEMBERS", "big")
+        wait_for_blocked(c, 1)
+        writer.send("SADD", "big", "new")
+        wait_for_blocked(c, 2)
+        spender("ECHO", "x" * 10_000)
+        set_delay(c, 0)
+        assert writer.read() == 1 and usage(c)["throttled_usec"] == 0
 
 
 def test_a_sliced_command_ends_while_its_user_stays_in_debt(start):

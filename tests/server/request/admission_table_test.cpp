@@ -26,6 +26,7 @@ struct FakeParts {
     [[nodiscard]] static bool has_left_while_waiting(const Session& /*session*/) { return false; }
     [[nodiscard]] static bool has_turn(const Session& /*session*/) { return false; }
     // Snapshots, AppendLog, AuditLog, Migrations, WriteGate
+    [[nodiscard]] static bool has_deferred(const Session& /*session*/) { return false; }
     [[nodiscard]] bool refuses_writes() const { return is_on; }
     [[nodiscard]] static const Error* refusal() { return nullptr; }
     [[nodiscard]] bool is_refusing() const { return is_on; }
