@@ -311,8 +311,10 @@ std::size_t ReplicaLink::take_line(Bytes input) {
         if (input.size() < end) return 0;
         if (const std::optional<Position> own = owner_.position()) {
             if (greeting_.empty()) began_empty_ = emptied_history_id(info, *own, began_empty_);
-            is_primary_older_ = settings_.replication.keep_data_s >= kStrictKeepDataS &&
-                                may_have_lost_writes(info, *own, host_.key_count());
+            // Keys that clients have added since an earlier attempt do not replace the lost ones.
+            const std::uint64_t keys = keeps_data() ? UINT64_MAX : host_.key_count();
+            is_primary_older_ =
+                settings_.replication.keep_data_s >= kStrictKeepDataS && may_have_lost_writes(info, *own, keys);
         }
         on_line("+OK");
         return end;

@@ -78,7 +78,9 @@ void end_migration(Server& server) {
                     saved.error().text());
         return;
     }
-    log_notice("Saved the promotion of keel-migrate's target in the configuration file");
+    log_notice(
+        "Saved the promotion of keel-migrate's target in the configuration file{}",
+        server.settings.replication.primary_auth.empty() ? "" : ". Its `masterauth` may be the source's password");
 }
 
 }  // namespace
@@ -102,7 +104,6 @@ Status ReplicationCommands::replicaof(Context& cx) {
         KEEL_TRY(server_.replicator.group_search().choose_as_primary());
         server_.replicator.look_at_settings();
         lead();
-        if (!server_.dispatcher.is_nested()) end_migration(server_);
         cx.reply().ok();
         return {};
     }
@@ -136,6 +137,7 @@ void ReplicationCommands::lead() {
     settings.primary_host.clear();
     settings.primary_port = 0;
     server_.replicator.lead();
+    end_migration(server_);
 }
 
 // FAILOVER at the primary: it has stopped its writes, this server has them all, and takes over. An error lets it go on.

@@ -2,6 +2,7 @@
 """keel-migrate keeps the newest copy of the data across crashes and repeated commands, and verify tells the truth."""
 
 import contextlib
+import os
 import signal
 import time
 
@@ -219,6 +220,12 @@ def test_a_source_that_restarts_with_a_new_aof_does_not_empty_the_target(start):
         old.restart()
         assert call(old, "SET", "heartbeat", 1) == "OK" and call(old, "DBSIZE") == 1
     assert "--replace" in run("switch", old, new, status=1) and call(new, "DBSIZE") == 100
+    add_keys(old, "refill", 100)
+    probes = old.info("commandstats")["cmdstat_replconf"]
+    for _ in range(3):  # further attempts of the target
+        wait_for(lambda: old.info("commandstats")["cmdstat_replconf"] != probes)
+        probes = old.info("commandstats")["cmdstat_replconf"]
+    assert "--replace" in run("switch", old, new, status=1) and call(new, "GET", "early:1") == b"1"
 
 
 def test_a_source_that_restarts_from_its_aof_is_followed(start):
@@ -310,3 +317,41 @@ def test_a_new_shard_of_the_source_is_not_taken_for_a_restart(start):
     clusters.agreed([old, added])
     run("switch", old, new)
     assert call(new, "DBSIZE") == 100
+
+
+@pytest.mark.parametrize("way", ["FAILOVER", "a transaction"])
+def test_other_promotions_are_saved_too(start, way):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    run("sync", old, new, "--once")
+    assert "order of SOURCE and TARGET" in run("switch", new, old, status=1)
+    if way == "FAILOVER":
+        wait_for(lambda: call(old, "FAILOVER") == "OK")
+    else:
+        with new.client() as client:
+            client.pipeline([["MULTI"], ["REPLICAOF", "NO", "ONE"], ["EXEC"]])
+    wait_for(lambda: new.info("replication")["role"] == "master")
+    new.restart()
+    assert new.info("replication")["role"] == "master"
+
+
+@both_methods
+def test_a_target_that_cannot_save_is_refused_before_the_fence(start, method):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel", SNAPSHOTS)
+    add_keys(old, "key", 10)
+    run("sync", old, new, "--once", "--method", method)
+    with contextlib.suppress(FileNotFoundError):
+        os.remove(new.file("dump.rdb"))
+    os.mkdir(new.file("dump.rdb"))
+    output = run("switch", old, new, status=1)
+    os.rmdir(new.file("dump.rdb"))
+    assert ("cannot save a snapshot" in output or "MISCONF" in output) and accepts_writes(old)
+
+
+def test_a_target_that_needs_a_replica_gets_the_source_despite_a_slow_snapshot(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel", {**SNAPSHOTS, "min-replicas-to-write": 1})
+    add_keys(old, "key", 10)
+    with Tripwire() as tripwire:
+        tripwire.before_next_pause = lambda: call(new, "CONFIG", "SET", "rdb-key-save-delay", 700_000)
+        assert "still saving" in run("switch", tripwire.proxy(old), new)
+    assert call(new, "CONFIG", "SET", "rdb-key-save-delay", 0) == "OK"
+    wait_for(lambda: accepts_writes(new), 30)

@@ -155,7 +155,13 @@ Result<Method> choose_method(Migration& migration, const Options& options) {
 
 Result<Migration> Migration::inspect(const Options& options) { return read_migration(options, false); }
 
-Result<Migration> Migration::open(const Options& options) { return read_migration(options, true); }
+Result<Migration> Migration::open(const Options& options) {
+    KEEL_TRY(Migration migration, read_migration(options, true));
+    if (migration.is_fenced() || !is_replica_of(migration.source, migration.target)) return migration;
+    KEEL_TRY(const bool is_exchanged, is_marked_as_target(migration.source.first().node));
+    if (!is_exchanged) return migration;
+    return Error{"the source is itself an unfinished copy of the target. Check the order of SOURCE and TARGET"};
+}
 
 std::optional<Method> Migration::current_method() {
     if (is_replica_of(target, source)) return Method::replication;

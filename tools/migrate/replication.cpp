@@ -115,6 +115,11 @@ Status extend_keep_data_time(Node& target) {
     return {};
 }
 
+Result<bool> is_marked_as_target(Node& node) {
+    KEEL_TRY(const std::optional<std::string> own_time, read_own_keep_data_time(node));
+    return own_time.has_value();
+}
+
 // A replica keeps only data that came from its current primary. In the transaction, no client can write to it.
 Status give_up_kept_data(Node& node) {
     KEEL_TRY(const std::optional<std::int64_t> time_s, read_keep_data_time(node));
@@ -123,6 +128,9 @@ Status give_up_kept_data(Node& node) {
     KEEL_TRY(node.call({"MULTI"}));
     KEEL_TRY(node.call({"REPLICAOF", "NO", "ONE"}));
     KEEL_TRY(node.call({"REPLICAOF", link.text("master_host"), link.text("master_port")}));
+    // The promotion has reset and saved both settings.
+    KEEL_TRY(node.call({"CONFIG", "SET", std::string{kKeepDataTime}, std::to_string(*time_s)}));
+    KEEL_TRY(node.call({"CONFIG", "REWRITE"}));
     KEEL_TRY(node.call({"EXEC"}));
     return {};
 }
@@ -223,6 +231,19 @@ Result<LinkState> read_link_state(Node& source, Node& target) {
     KEEL_TRY(const client::InfoFields replica, target.info("replication"));
     const std::int64_t lag = integer_field(primary, "master_repl_offset") - integer_field(replica, "slave_repl_offset");
     return LinkState{receives_stream_of(replica, primary), std::max<std::int64_t>(lag, 0)};
+}
+
+Result<bool> await_contact(Node& primary, Node& replica) {
+    constexpr std::int64_t kPatienceMs = 3000;
+    for (const std::int64_t deadline_ms = steady_ms() + kPatienceMs; steady_ms() < deadline_ms;) {
+        KEEL_TRY(const client::InfoFields sender, primary.info("replication"));
+        KEEL_TRY(const client::InfoFields receiver, replica.info("replication"));
+        if (receives_stream_of(receiver, sender) || receiver.text("master_sync_in_progress") == "1" ||
+            prepares_snapshot_for_replica(sender))
+            return true;
+        KEEL_TRY(sleep_ms(10));
+    }
+    return false;
 }
 
 Status await_link(Deployment& source, Deployment& target) {

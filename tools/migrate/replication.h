@@ -29,6 +29,8 @@ struct LinkState {
 };
 
 [[nodiscard]] Result<LinkState> read_link_state(Node& source, Node& target);
+// Whether the replica reaches its new primary within a few seconds.
+[[nodiscard]] Result<bool> await_contact(Node& primary, Node& replica);
 // Shows the progress of the first sync, and fails if it does not begin, or begins again and again.
 [[nodiscard]] Status await_link(Deployment& source, Deployment& target);
 // Waits until the target has applied all that the source has written so far. An error of `keep_waiting` ends the wait.
@@ -42,6 +44,7 @@ struct LinkState {
 [[nodiscard]] Result<bool> would_restart_empty_target(Node& source, Node& target);
 // Makes a keel replica keep its data for good if its primary restarts empty, also while the tool is not running.
 [[nodiscard]] Status extend_keep_data_time(Node& target);
+[[nodiscard]] Result<bool> is_marked_as_target(Node& node);
 // Lets such a replica resynchronize with its emptied primary.
 [[nodiscard]] Status give_up_kept_data(Node& node);
 

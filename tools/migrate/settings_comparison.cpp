@@ -7,6 +7,7 @@
 #include <ranges>
 #include <set>
 
+#include "replication/peer_restart.h"
 #include "tools/migrate/console.h"
 
 namespace keel::migrate {
@@ -92,6 +93,10 @@ Result<SettingValues> read_settings(Node& node, const std::optional<Claim>& clai
     for (std::size_t i = 0; i + 1 < reply.elements.size(); i += 2) {
         std::string& value = settings[reply.elements[i].text] = reply.elements[i + 1].text;
         if (reply.elements[i].text == "min-replicas-to-write") value = without_fence(value);
+        if (reply.elements[i].text == "replica-keep-data-time") {
+            if (const auto own_s = repl::unmarked_keep_data_time(parse_integer(value).value_or(0)))
+                value = std::to_string(*own_s);
+        }
         if (reply.elements[i].text == "notify-keyspace-events" && claim && claim->has_enabled_notifications) value = "";
     }
     return settings;

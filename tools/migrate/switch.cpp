@@ -25,6 +25,7 @@
 #include "tools/migrate/replication.h"
 #include "tools/migrate/settings_comparison.h"
 #include "tools/migrate/target_guard.h"
+#include "tools/migrate/target_snapshot.h"
 #include "tools/migrate/verifier.h"
 
 namespace keel::migrate {
@@ -146,39 +147,6 @@ Status check_enough_replicas(Node& target, bool source_will_follow) {
                     target.name())};
 }
 
-// Until it has saved, a target without an AOF would restart from a snapshot that precedes the switch, or from none.
-// Returns false if the snapshot is still being written. The operator's next step may wait for the tool, so it does not.
-Result<bool> save_switched_data(Deployment& target) {
-    constexpr std::int64_t kMaxWaitMs = 5000;
-    struct Saver {
-        Node* node;
-        bool has_begun = false;
-    };
-    std::vector<Saver> savers;
-    for (Shard& shard : target.shards()) {
-        KEEL_TRY(const std::optional<std::string> append_only, shard.node.setting("appendonly"));
-        KEEL_TRY(const bool persists, has_persistence(shard.node));
-        if (persists && append_only != "yes") savers.push_back({&shard.node});
-    }
-    for (const std::int64_t deadline_ms = steady_ms() + kMaxWaitMs; !savers.empty();) {
-        if (steady_ms() > deadline_ms) return false;
-        for (auto saver = savers.begin(); saver != savers.end();) {
-            KEEL_TRY(const client::InfoFields info, saver->node->info("persistence"));
-            if (info.text("rdb_bgsave_in_progress") == "1") {
-                ++saver;
-            } else if (!std::exchange(saver->has_begun, true)) {
-                KEEL_TRY(saver++->node->call({"BGSAVE"}));
-            } else if (info.text("rdb_last_bgsave_status") == "ok") {
-                saver = savers.erase(saver);
-            } else {
-                return Error{fmt::format("{} cannot save a snapshot. See its log for the cause", saver->node->name())};
-            }
-        }
-        KEEL_TRY(sleep_ms(5));
-    }
-    return true;
-}
-
 // A replica ignores its maxmemory, but would evict keys as a primary.
 Status check_memory_limit(Node& target) {
     KEEL_TRY(const client::InfoFields info, target.info("memory"));
@@ -234,6 +202,7 @@ class Switch {
         KEEL_TRY(method_ == Method::scan ? prepare_by_scan() : prepare_by_replication());
         const auto catch_up = [this] { return method_ == Method::scan ? tracker_.catch_up() : await_source_offset(); };
         KEEL_TRY(await_background_work(migration_.target, catch_up));
+        KEEL_TRY(check_target_can_save(migration_.target, catch_up));
         KEEL_TRY(connect_fence());  // the source may have closed the idle connections
         // This fails if another run has taken over meanwhile, so a rollback never lifts the fence of a finished switch.
         KEEL_TRY(migration_.target.first().node.call({"PING"}));
@@ -275,6 +244,7 @@ class Switch {
         KEEL_TRY(check_no_skipped_commands());
         KEEL_TRY(check_memory_limit(migration_.target.first().node));
         KEEL_TRY(source_can_follow_, can_follow_target(migration_));
+        needs_source_as_replica_ = !check_enough_replicas(migration_.target.first().node, /*source_will_follow=*/false);
         return check_enough_replicas(migration_.target.first().node, source_can_follow_ && fence_);
     }
 
@@ -380,8 +350,12 @@ class Switch {
             return print_warning("the source still accepts writes, which would be lost. Shut it down");
         }
         succeeds(fence_->dismiss_clients());
-        const bool is_replica = is_saved() && source_can_follow_ && succeeds(attach_source());
-        if (is_replica && succeeds(fence_->lift())) return print_result("The source is now a replica of the target.");
+        const bool is_replica =
+            (is_saved() || needs_source_as_replica_) && source_can_follow_ && succeeds(attach_source());
+        if (is_replica && succeeds(fence_->lift())) {
+            if (succeeds(check_source_follows())) print_result("The source is now a replica of the target.");
+            return;
+        }
         print_result("The source keeps its data, and refuses writes with NOREPLICAS.");
     }
 
@@ -390,6 +364,14 @@ class Switch {
         KEEL_TRY(Deployment source, Deployment::connect(options_.source));
         KEEL_TRY(start_replication(source, migration_.target));
         return fence_->dismiss_clients();
+    }
+
+    Status check_source_follows() {
+        KEEL_TRY(Deployment source, Deployment::connect(options_.source));
+        KEEL_TRY(const bool has_contact, await_contact(migration_.target.first().node, source.first().node));
+        if (has_contact) return {};
+        return Error{
+            "the source is now a replica, but has not reached the target, so its data falls behind. See its log"};
     }
 
     Status await_source_offset() {
@@ -419,6 +401,7 @@ class Switch {
     std::uint64_t corrected_keys_ = 0;  // by the final pass
     std::int64_t harmless_skips_ = 0;   // those before a verification that has compared every key
     bool source_can_follow_ = false;
+    bool needs_source_as_replica_ = false;  // for the target's min-replicas-to-write
 };
 
 // An earlier run may have died before it had ended the pause.

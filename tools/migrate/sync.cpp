@@ -93,7 +93,7 @@ class SyncRun {
         const bool is_under_way =
             migration.current_method().has_value() || (migration.claim && migration.claim->is_own);
         const bool was_released = !is_under_way && migration.target.process_ids() == target_ids_;
-        if (was_released && !migration.claim && !migration.is_finished() && !migration.is_fenced()) {
+        if (was_released && !migration.claim && !migration.is_fenced()) {
             KEEL_TRY(end_without_fence(migration));
         }
         if (migration.is_finished() || migration.is_fenced() || was_released ||
@@ -120,7 +120,8 @@ class SyncRun {
         } else if (migration.target.first().info.text("role") == "master") {
             KEEL_TRY(complete_manual_promotion(migration.target, migration.source));
         }
-        print_warning("the source still accepts writes, which no longer reach the target");
+        if (!migration.is_finished())
+            print_warning("the source still accepts writes, which no longer reach the target");
         return {};
     }
 
