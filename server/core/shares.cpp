@@ -72,6 +72,15 @@ bool Share::must_wait(const Session& session, const Call& call) {
     return may_be_in_debt_ && !never_waits(session, call);
 }
 
+// The user's other connections keep it slightly in debt. If their requests are costly, the read may never find a small debt.
+bool Share::admit_queued_read() {
+    const std::int64_t now_us = all_.clock_.steady_us();
+    const bool is_overdue = admitted_read_us_ == 0 || static_cast<double>(now_us - admitted_read_us_) >= kMaxDebtUs;
+    if (debt_end_us() > static_cast<double>(now_us) + kMaxCreditUs && !is_overdue) return false;
+    admitted_read_us_ = now_us;
+    return true;
+}
+
 void Share::park(Session& session, bool misses_turn) {
     if (waiting_.empty()) {
         waiting_since_us_ = all_.clock_.steady_us();

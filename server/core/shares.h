@@ -47,6 +47,8 @@ class Share {
     [[nodiscard]] bool must_wait(const Session& session, const Call& call);
     // Until it is the session's turn, and the debt is paid.
     void park(Session& session, bool misses_turn);
+    // For a sliced read that has passed the ceiling, and has waited for its turn since.
+    [[nodiscard]] bool admit_queued_read();
     // One request at a time that has missed its turn for a sliced command may take the next one despite a debt.
     [[nodiscard]] bool owes_turn_to(const Session& session) const {
         return owed_ticket_ != 0 && owed_ticket_ == session.share.ticket;
@@ -69,6 +71,7 @@ class Share {
     std::map<std::uint64_t, std::uint64_t> waiting_;  // session ids, by ticket
     std::size_t wake_count_ = 1;                      // doubles until the share is in debt again
     std::uint64_t owed_ticket_ = 0;
+    std::int64_t admitted_read_us_ = 0;
     std::int64_t waiting_since_us_ = 0;
     std::int64_t throttled_since_us_ = 0;  // with interruptions of under a second
     std::int64_t throttled_until_us_ = 0;  // when `waiting_` last became empty; 0: never

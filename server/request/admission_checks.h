@@ -113,11 +113,10 @@ struct UserCeiling {
         const Call& call = request.call();
         Share& share = *session.share.of;
         if (session.share.is_shard_link || !share.must_wait(session, call)) return Verdict::pass;
-        // The user's other connections keep it in debt, so a sliced command would miss each of its turns.
-        const bool has_turn = server.precomputations.has_turn(session);
+        // The user's other connections keep it in debt, so a sliced command would miss each of its turns, and a write
+        // each pause that the readers of its key make for it.
+        const bool has_turn = server.precomputations.has_turn(session) || server.write_gate.has_deferred(session);
         if (has_turn && share.owes_turn_to(session)) return Verdict::pass;
-        // It has passed before, and would miss the pause that the readers of its key make for it.
-        if (server.write_gate.has_deferred(session)) return Verdict::pass;
         const bool is_read = call.command != nullptr && call.command->is(Flag::readonly) && !session.in_transaction();
         if (session.is_unreachable && is_read) return request.refuse(kDisconnected);
         share.park(session, /*misses_turn=*/has_turn);
@@ -130,14 +129,18 @@ struct UserCeiling {
 struct DepartedClient {
     static constexpr Origin kOrigins = Origin::client;
     static bool applies_to(const Call& call) { return call.command->is(Flag::blocking); }
+    static bool has_block_option(const Call& call) {
+        for (std::size_t i = 1; i < call.words.size() && !equal_nocase(call.words[i], "streams"); ++i) {
+            if (equal_nocase(call.words[i], "block")) return true;
+            if (equal_nocase(call.words[i], "group")) i += 2;
+        }
+        return false;
+    }
     template <Origin>
     static Verdict check(auto& server, Session& session, Request& request) {
         const bool may_pop = request.command().is(Flag::write) && !session.in_transaction();
         if (!may_pop || !server.clients.has_left_while_waiting(session)) return Verdict::pass;
-        const auto is_block_option = [](Bytes word) { return equal_nocase(word, "block"); };
-        if (request.command().spec().name == "xreadgroup" &&
-            std::ranges::none_of(request.call().words, is_block_option))
-            return Verdict::pass;
+        if (request.command().spec().name == "xreadgroup" && !has_block_option(request.call())) return Verdict::pass;
         session.close_after_reply = true;
         return request.refuse(kDisconnected);
     }

@@ -587,6 +587,7 @@ Error Dispatcher::refuse_exec(Session& session, const Error& error) {
 Ran Dispatcher::reject(Session& session, Call& call, Error error) {
     if (!session.is_eventual) server_.consistency.note_refusal(session, call, error);
     server_.discovery.note_refusal(session, error.text());
+    server_.write_gate.note_refusal(session.id);
     server_.audit.record_rejection({.client = session, .db = session.db_index}, call, error.text());
     if (call.command != nullptr && call.command->is(Flag::runs_queue)) {
         // A cluster client has to read where to go.

@@ -228,7 +228,7 @@ void Precomputations::advance(Slot& slot, std::int64_t slice_us) {
     if (slot.job && slot.job->state() == PrecomputationJob::State::spoiled) return clear(slot);
     if (slot.expires_us == kNeverUs) {
         if (++slot.idle_iterations < kMaxIdleIterations) return;
-        if (!slot.job) return is_on_its_way(slot) ? void() : clear(slot);
+        if (!slot.job) return is_on_its_way(slot) ? void() : end_invitation(slot);
         release_lane(slot);
         slot.expires_us = server_.clock.steady_us() + kResultKeptUs;
     } else if (server_.clock.steady_us() >= slot.expires_us) {
@@ -242,6 +242,13 @@ bool Precomputations::is_on_its_way(const Slot& slot) const {
     const Session* const session = server_.clients.find(slot.session_id);
     return session != nullptr && ClientSet::is_queued(*session) &&
            server_.clock.steady_us() < slot.invited_us + kMaxQueuedUs;
+}
+
+// If a round of all clients takes longer than that, the request must finally run without slices.
+void Precomputations::end_invitation(Slot& slot) {
+    Session* const session = server_.clients.find(slot.session_id);
+    if (session != nullptr && ClientSet::is_queued(*session)) ++session->precomputations;
+    clear(slot);
 }
 
 void Precomputations::resume_request(Slot& slot) {

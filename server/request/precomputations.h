@@ -102,6 +102,7 @@ class Precomputations final : public PrecomputedResults {
     void advance(Slot& slot, std::int64_t slice_us);
     [[nodiscard]] bool is_on_its_way(const Slot& slot) const;
     void resume_request(Slot& slot);
+    void end_invitation(Slot& slot);
     void release_lane(Slot& slot);
     void clear(Slot& slot);
     [[nodiscard]] std::int64_t next_slice_us() const;

@@ -214,7 +214,8 @@ void SlicedReplies::run_slice() {
 void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
     constexpr std::int64_t kPostponeUs = 10'000;
     retried_ = job.get();
-    const bool is_postponed = server_.waiters.retry(job->session.id, job->request);
+    const bool is_throttled = job->session.has_ceiling && !job->session.share.of->admit_queued_read();
+    const bool is_postponed = is_throttled || server_.waiters.retry(job->session.id, job->request);
     retried_ = nullptr;
     if (!is_postponed) return;
     lane.postponed.push_back(job);

@@ -35,6 +35,7 @@ class WriteGate {
     bool resume_writers();
     // Whether the session's current request has waited here.
     [[nodiscard]] bool has_deferred(const Session& session) const;
+    void note_refusal(std::uint64_t session_id) { deferred_.erase(session_id); }
     // Whether a writer that was resumed still waits for the event loop.
     [[nodiscard]] bool has_queued_writer();
 

@@ -248,26 +248,62 @@ def test_so_is_its_read_of_a_group_that_cannot_block(start):
         app = login(server)
         c.pipeline([["XADD", "s", "1-1", "a", "b"], ["XGROUP", "CREATE", "s", "g", 0]])
         block_user(c, app)
-        app.send("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
+        app.send("XREADGROUP", "GROUP", "g", "block", "STREAMS", "s", ">")
         app.socket.shutdown(socket.SHUT_WR)
         wait_until_throttled(c)
         assert c("CONFIG", "SET", "user-limit", "app") == "OK"
         assert app.read() == [[b"s", [[b"1-1", [b"a", b"b"]]]]]
 
 
-def test_a_write_that_has_waited_for_a_reader_is_not_throttled_afterwards(start):
-    server = start({**USERS, "user-limit": "app bandwidth 100"})
+def test_a_write_to_a_key_that_others_read_ends_while_its_user_stays_in_debt(start):
+    server = start({**USERS, "user-limit": "app bandwidth 200kb"})
     with server.client() as c:
         c("EVAL", "for i = 1, 30000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        c("SET", "text", "x" * 50_000)
+        app, readers, others = login(server), [login(server) for _ in range(3)], [login(server, "other") for _ in range(4)]
+        for reader in readers:
+            reader.socket.sendall(encode("GET", "text") * 40)  # 30 seconds in all
+        set_delay(c, 1000)
+        for other in others:
+            other.socket.sendall(encode("SINTERCARD", 2, "big", "big") * 1000)
+        wait_until_throttled(c, 3)
+        assert app("SADD", "big", "new") == 1
+        assert int(info_of(c, "stats")["total_write_delays"]) <= 2
+
+
+@pytest.mark.parametrize("command, limit", [(["SADD", "big", "new"], "requests 10"), (["SRANDMEMBER", "big", 20000], "bandwidth 4mb")])
+def test_requests_that_have_waited_for_a_sliced_read_keep_the_ceiling(start, command, limit):
+    server = start(USERS)
+    with server.client() as c:
+        c("EVAL", "for i = 1, 30000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        reader, clients = login(server, "other"), [login(server) for _ in range(30)]
+        assert c("CONFIG", "SET", "user-limit", "app " + limit) == "OK"
         set_delay(c, HOLD_US)
-        reader, writer, spender = login(server, "other"), login(server), login(server)
         reader.send("SMEMBERS", "big")
         wait_for_blocked(c, 1)
-        writer.send("SADD", "big", "new")
-        wait_for_blocked(c, 2)
-        spender("ECHO", "x" * 10_000)
+        for client in clients:
+            client.send(*command)
+        wait_for_blocked(c, 31)
+        started = time.monotonic()
         set_delay(c, 0)
-        assert writer.read() == 1 and usage(c)["throttled_usec"] == 0
+        wait_for(lambda: info_of(c, "clients")["blocked_clients"] == "0" and usage(c)["throttled_clients"] == 0)
+        assert time.monotonic() - started > 2
+
+
+def test_a_refused_write_gets_no_further_turn(start):
+    server = start(USERS)
+    with server.client() as c:
+        c("EVAL", "for i = 1, 30000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        reader, writer = login(server, "other"), login(server)
+        set_delay(c, HOLD_US)
+        reader.send("SMEMBERS", "big")
+        wait_for_blocked(c, 1)
+        writer.socket.sendall(encode("SADD", "big", "new") * 20)
+        wait_for_blocked(c, 2)
+        assert c("CONFIG", "SET", "user-limit", "app requests 10", "min-replicas-to-write", 1) == "OK"
+        started = time.monotonic()
+        set_delay(c, 0)
+        assert {writer.read().code for _ in range(20)} == {"NOREPLICAS"} and time.monotonic() - started > 1.5
 
 
 def test_a_sliced_command_ends_while_its_user_stays_in_debt(start):
