@@ -103,7 +103,9 @@ void GroupSearch::tick() {
     if (node_.follows() || node_.voters().has_list()) is_chosen_ = false;
     if (const std::optional<Address> suspect = node_.voters().peers().take_suspect())
         host_.ask_peer(*suspect, format_peer_question(clock_.steady_us()));
-    if (!node_.voters().active() || table().entries().empty()) return;
+    if (node_.link().up() || node_.voters().leading_epoch() != 0) node_.voters().peers().note_joined();
+    const bool has_questions = !table().entries().empty() || table().former() != nullptr;
+    if (!node_.voters().active() || !(has_questions || table().is_taken_for_copy())) return;
     ask_peers();
     act();
     constexpr std::int64_t kLogPeriodUs = 2'000'000;
@@ -116,8 +118,10 @@ void GroupSearch::tick() {
 
 void GroupSearch::ask_peers() {
     const std::int64_t now_us = clock_.steady_us();
-    if (now_us - asked_us_ < (is_searching() ? 200'000 : 1'000'000) && asked_us_ != 0) return;
+    const bool is_urgent = is_searching() || (!table().is_configured() && table().former() != nullptr);
+    if (now_us - asked_us_ < (is_urgent ? 200'000 : 1'000'000) && asked_us_ != 0) return;
     asked_us_ = now_us;
+    node_.voters().peers().note_questions_sent();
     const PeerTable::Entry* const former = table().former();
     if (former != nullptr && !std::ranges::contains(table().entries(), former->address, &PeerTable::Entry::address))
         host_.ask_peer(former->address, format_peer_question(now_us));

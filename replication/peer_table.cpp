@@ -18,6 +18,7 @@ namespace keel::repl {
 namespace {
 
 constexpr std::int64_t kPeerAnswerLifeUs = 3'000'000;
+constexpr std::int64_t kFormerPatienceUs = 1'000'000;
 // In the order of PeerState::Role.
 constexpr std::array<Bytes, 6> kPeerRoles{"searching", "replica", "founder", "primary", "member", "leader"};
 
@@ -90,7 +91,7 @@ void PeerTable::update(std::int32_t port) {
     if (!record_.voters.any()) begin();
     if (!is_configured()) {
         unconfirmed_.clear();
-        if (identity_ == Identity::unknown) identity_ = Identity::original;
+        judge_by_former_address();
     }
     if (!is_configured() && settings_.sentinel_port == 0 && entries_.empty()) return;
     std::vector<Entry> entries;
@@ -115,7 +116,7 @@ void PeerTable::update(std::int32_t port) {
     digest_ = is_configured() ? XXH64(listed, text.size(), 0) : 0;
     own_ = is_configured() ? find_own_entry(port) : std::nullopt;
     for (const Entry& entry : entries_) note_member(entry.address);
-    if (identity_ == Identity::unknown) identity_ = judge_identity(port);
+    if (identity_ == Identity::unknown && is_configured()) identity_ = judge_identity(port);
 }
 
 void PeerTable::begin() {
@@ -127,21 +128,44 @@ void PeerTable::begin() {
     identity_ = Identity::original;
     begun_us_ = clock_.steady_us();
     begun_epoch_ = record_.epoch;
+    first_asked_us_.reset();
+    has_moved_ = false;
+    const Voter* const own = record_.voters.find(record_.id);
+    if (own != nullptr && record_.voters.all.size() > 1) former_ = Entry{own->address};
     if (!is_configured()) return;
     for (const Voter& voter : record_.voters.all) {
         if (voter.id != record_.id) loaded_.push_back(voter.address);
     }
     unconfirmed_ = loaded_;
-    const Voter* const own = record_.voters.find(record_.id);
-    if (own == nullptr || loaded_.empty()) return;
-    former_ = Entry{own->address};
-    identity_ = Identity::unknown;
+    if (former_) identity_ = Identity::unknown;
+}
+
+void PeerTable::note_questions_sent() {
+    if (!first_asked_us_) first_asked_us_ = clock_.steady_us();
+}
+
+void PeerTable::note_joined() {
+    if (identity_ != Identity::unknown) former_.reset();
+}
+
+void PeerTable::judge_by_former_address() {
+    if (identity_ == Identity::copy) return;
+    identity_ = Identity::original;
+    if (!former_ || former_->address.host.empty()) return former_.reset();
+    const std::optional<PeerState>& answer = former_->last;
+    has_moved_ = !answer || (!answer->id.empty() && !is_self(*answer));
+    if (!answer) {
+        if (!first_asked_us_ || clock_.steady_us() - *first_asked_us_ < kFormerPatienceUs)
+            identity_ = Identity::unknown;
+        return;
+    }
+    if (answer->id == record_.id && !is_self(*answer) && !answer->is_copy) note_copy();
+    former_.reset();
 }
 
 // Where the answers cannot decide, as with a wrong `masterauth`, it counts as the original.
 PeerTable::Identity PeerTable::judge_identity(std::int32_t port) const {
     using Role = PeerState::Role;
-    constexpr std::int64_t kFormerPatienceUs = 1'000'000;
     const std::int64_t waited_us = clock_.steady_us() - begun_us_;
     const auto leads_here = [this](const Entry& entry) { return entry.last && is_self(*entry.last); };
     const auto refuses = [](const Entry& entry) { return entry.last && entry.last->role == Role::refusing; };

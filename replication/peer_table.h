@@ -11,7 +11,8 @@
 // majority. Three rules prevent that:
 //
 //   1. After a start, a voter sends no requests until judge_identity() has found that it is not a copy. A copy also
-//      answers none.
+//      answers none. Without the setting, it asks only its address in the voter file. If no server answers there within
+//      a second, it has probably moved, and keeps asking until it has joined the group.
 //   2. It contacts an address of its voter file that the setting lacks only after a sign that this address belongs to the
 //      listed group. So a group on copied directories never reaches the original one.
 //   3. If two servers with one voter id still reach the primary, it tells the later one that it is a copy (voter_acks.h).
@@ -106,8 +107,14 @@ class PeerTable {
     [[nodiscard]] std::optional<Address> take_suspect();
     // Its address in the voter file, while that has to be asked too.
     [[nodiscard]] const Entry* former() const {
-        return identity_ == Identity::unknown && former_ ? &*former_ : nullptr;
+        const bool is_open = identity_ == Identity::unknown || (identity_ == Identity::original && !is_configured());
+        return is_open && former_ ? &*former_ : nullptr;
     }
+    void note_questions_sent();
+    // It has become the primary, or has a link to it.
+    void note_joined();
+    // Without the setting: it has not found itself at that address.
+    [[nodiscard]] bool has_moved() const { return has_moved_; }
     // A voter has sent a request that was meant for this server.
     void note_request(const Address& voter);
     // A server of the listed group is at this address.
@@ -140,6 +147,7 @@ class PeerTable {
     [[nodiscard]] std::optional<Address> find_own_entry(std::int32_t port) const;
     [[nodiscard]] bool is_self(const PeerState& state) const { return state.id == record_.id && state.run == run_; }
     [[nodiscard]] Identity judge_identity(std::int32_t port) const;
+    void judge_by_former_address();
     [[nodiscard]] const Entry* at(const Address& address) const;
 
     const Replication& settings_;
@@ -151,6 +159,8 @@ class PeerTable {
     std::uint64_t digest_ = 0;
     Identity identity_ = Identity::original;
     std::optional<Entry> former_;
+    std::optional<std::int64_t> first_asked_us_;
+    bool has_moved_ = false;
     std::optional<Address> suspect_;
     std::optional<Address> asked_suspect_;
     std::vector<Address> loaded_;       // of the other voters in the voter file

@@ -385,9 +385,12 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     probes_.on_answer(voter, answer);
     // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
     const auto* const primary = std::get_if<KnownPrimary>(&answer);
-    if (primary != nullptr && primary->id == record_.id && primary->epoch > acks_.last_led_epoch()) {
-        peers_.note_own_leader(primary->epoch);
-        if (primary->address && !primary->address->host.empty()) peers_.note_suspect(*primary->address);
+    if (primary != nullptr && primary->id == record_.id) {
+        const bool is_later = primary->epoch > acks_.last_led_epoch();
+        if (is_later) peers_.note_own_leader(primary->epoch);
+        // Twins can win the same epoch, each with another voter. The one that has moved gives way.
+        const bool may_be_twin = is_later || (primary->epoch == acks_.last_led_epoch() && peers_.has_moved());
+        if (may_be_twin && primary->address && !primary->address->host.empty()) peers_.note_suspect(*primary->address);
     }
     if (primary != nullptr && primary->address) peers_.note_member(*primary->address);
     if (primary != nullptr && primary->id != voter && primary->epoch == record_.epoch && primary->address &&
@@ -618,7 +621,7 @@ void VoterGroup::check_quorum() {
     }
     const bool has_quorum =
         acks_.check_quorum(record_.voters, record_.id, publisher_.leads_current_epoch(), settings_.process.hz);
-    const bool lacks = record_.voters.formed && !has_quorum;
+    const bool lacks = record_.voters.formed && (!has_quorum || peers_.identity() == PeerTable::Identity::copy);
     if (lacks != std::exchange(lacks_majority_, lacks)) {
         if (lacks) {
             log_warning(

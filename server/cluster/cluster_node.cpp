@@ -220,6 +220,23 @@ cluster::LinkId ClusterNode::connect(const cluster::Node& node) {
     return links_.connect(node.target(), node.at.bus_port);
 }
 
+namespace {
+
+// It has the node ID of its original, which the other nodes would move to its address.
+bool is_copy_of_voter(const Replicator& replicator) {
+    return replicator.node().voters().peers().identity() == repl::PeerTable::Identity::copy;
+}
+
+}  // namespace
+
+void ClusterNode::send(cluster::LinkId link, const cluster::Packet& packet) {
+    if (!is_copy_of_voter(deps_.replicator)) links_.send(link, packet);
+}
+
+bool ClusterNode::on_packet(cluster::LinkId link, Bytes packet) {
+    return !is_copy_of_voter(deps_.replicator) && rules_.on_packet(link, packet);
+}
+
 bool ClusterNode::uses_tls() const { return deps_.settings.tls.cluster; }
 
 // ---- The data

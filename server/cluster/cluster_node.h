@@ -77,7 +77,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
 
     cluster::LinkId connect(const cluster::Node& node) override;
     void close(cluster::LinkId link) override { links_.close(link); }
-    void send(cluster::LinkId link, const cluster::Packet& packet) override { links_.send(link, packet); }
+    void send(cluster::LinkId link, const cluster::Packet& packet) override;
     [[nodiscard]] bool uses_tls() const override;
     [[nodiscard]] cluster::DataState data() const override;
     void replicate_from(const cluster::Node& primary) override;
@@ -101,7 +101,7 @@ class ClusterNode final : public cluster::Host, public BusLinks::Owner {
         rules_.on_connected(link, local_ip, remote_ip);
     }
     void on_lost(cluster::LinkId link) override { rules_.on_lost(link); }
-    [[nodiscard]] bool on_packet(cluster::LinkId link, Bytes packet) override { return rules_.on_packet(link, packet); }
+    [[nodiscard]] bool on_packet(cluster::LinkId link, Bytes packet) override;
     [[nodiscard]] bool is_known(cluster::LinkId link) const override { return rules_.is_known(link); }
     void on_ping_while_busy(cluster::LinkId link) override { rules_.reply_to_ping_while_busy(link); }
 

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The primary of a shard in the cluster and the primary of its voters are the same node."""
+import shutil
 import signal
+import time
 
 import pytest
 
-from clusters import Router, agreed, cluster, fill, missing, order, start_again, stop
+from clusters import Router, agreed, cluster, fill, id_of, missing, order, start_again, start_node, stop, view
 from group import replication
-from keel import keel_only, plain_only, wait_for
+from keel import keel_only, plain_only, stopped, wait_for
 from levels import faulty_fsync
 
 pytestmark = [keel_only, plain_only]
@@ -70,3 +72,17 @@ def test_a_primary_that_has_stepped_down_sends_only_errors_that_cluster_clients_
         client.close()
     with Router([node for node in nodes if node.alive()]) as router:
         assert router("SET", "b", 2) == "OK"
+
+
+def test_a_copy_of_a_primary_does_not_take_its_address(start, tmp_path):
+    primary, replica, _ = nodes = cluster(start, 1, 2, config=VOTERS)
+    ready(nodes)
+    primary_id, address = id_of(primary), "127.0.0.1:%d@" % primary.port
+    for name in "nodes.conf", "dump.rdb.voter":
+        shutil.copy(primary.file(name), tmp_path)
+    copy = start_node(start, config={**VOTERS, "dir": tmp_path}, ready="loading")
+    copy.wait_log("stays out of the group", 30)
+    with stopped(primary):
+        wait_for(lambda: view(replica)[primary_id].flags & {"fail?", "fail"}, 30)
+        time.sleep(2)  # for several of the copy's pings
+        assert view(replica)[primary_id].address.startswith(address)

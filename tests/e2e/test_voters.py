@@ -447,8 +447,11 @@ def test_a_copied_folder(start):
     fourth.kill(), fourth.wait_exit()
     shutil.copy(servers[2].file("dump.rdb.voter"), fourth.file("dump.rdb.voter"))
     fourth.expect_exit = False
-    fourth.start()
-    servers[0].wait_log("use the same voter file, and do not count", 20)
+    with servers[2].client() as original:  # it must not tell the copy which server it is
+        assert original("CONFIG", "SET", "requirepass", "secret") == "OK"
+        fourth.start()
+        servers[0].wait_log("use the same voter file, and do not count", 20)
+        assert original("CONFIG", "SET", "requirepass", "") == "OK"
     with servers[0].client() as c:
         c("SET", "k", 1)
         assert c("WAIT", 1, 25000) == 1

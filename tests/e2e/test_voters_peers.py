@@ -329,11 +329,41 @@ def is_out(server):
     return "stays out of the group" in server.info("replication").get("consistency_peers_problem", "")
 
 
-def test_a_copy_of_a_primary_without_a_list_of_peers_cannot_take_over(start, tmp_path):
+@pytest.mark.parametrize("original", [0, 1], ids=["primary", "replica"])
+def test_a_copy_without_a_list_of_peers_cannot_take_over(start, tmp_path, original):
     servers = voter_group(start)
-    copy = start({"consistency-voters": 3, "dir": copy_of(servers[0], tmp_path)}, ready="loading")
+    link = {"replicaof": "127.0.0.1 %d" % servers[1 - original].port}
+    copy = start({"consistency-voters": 3, "dir": copy_of(servers[original], tmp_path), **link})
+    call(copy, "REPLICAOF", "NO", "ONE")
     wait_for(lambda: is_out(copy), 40)
     assert call(copy, "REPLICAOF", "NO", "ONE") != "OK" and primary_of(servers) is servers[0]
+
+
+def test_a_copy_that_starts_before_its_original_stays_out(start, tmp_path):
+    servers = voter_group(start)
+    directory = copy_of(servers[0], tmp_path)
+    for server in servers:
+        crash(server)
+    copy = start({"consistency-voters": 3, "dir": directory}, ready="loading")
+    time.sleep(1.5)  # until it has stopped waiting for an answer
+    servers[0].start(ready="loading")
+    wait_for(lambda: is_out(copy), 40)
+    for server in servers[1:]:
+        server.start(ready="loading")
+    primary_of(servers)
+
+
+def test_a_moved_primary_refuses_writes_on_its_old_machine(start, tmp_path):
+    old, second, third = peer_group(start)
+    directory, port = copy_of(old, tmp_path), free_port()
+    with stopped(old):
+        time.sleep(8)  # a stall earns a grace period of four times its length
+        moved = start_peer(start, port, [port, second.port, third.port], {"dir": directory}, ready="loading")
+        set_peers([second, third], [moved, second, third])
+        if (primary := wait_for_voters([moved, second, third])) is not moved:
+            fail_over(primary, moved)
+        primary_of([moved, second, third])
+    wait_for(lambda: call(old, "SET", "k", 1) != "OK")
 
 
 @pytest.mark.parametrize("end", ["killed", "frozen"])

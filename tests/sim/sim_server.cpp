@@ -108,6 +108,10 @@ void SimServer::start() {
     search_.reset(new repl::GroupSearch{*this, *node_, settings_view_, clock_, rules_});
     if (group_.plan().voters > 0) join_voters(saved);
     search_->find_own_entry();
+    // A question to itself does not cross the simulated network.
+    if (const auto* const former = node_->voters().peers().former();
+        former != nullptr && !node_->voters().peers().is_configured() && group_.number_at(former->address) == number_)
+        search_->on_answer(repl::Address{former->address}, search_->answer(clock_.steady_us()));
     const bool searches = !primary_ && search_->is_needed();
     if (saved.place)
         node_->restore(*saved.place, !primary_ && !searches);
