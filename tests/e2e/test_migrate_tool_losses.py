@@ -347,11 +347,22 @@ def test_a_target_that_cannot_save_is_refused_before_the_fence(start, method):
     assert ("cannot save a snapshot" in output or "MISCONF" in output) and accepts_writes(old)
 
 
-def test_a_target_that_needs_a_replica_gets_the_source_despite_a_slow_snapshot(start):
+def test_the_source_does_not_count_as_a_replica_of_a_target_that_must_save_first(start):
     old, new = start_server(start, "redis-7.0"), start_server(start, "keel", {**SNAPSHOTS, "min-replicas-to-write": 1})
     add_keys(old, "key", 10)
-    with Tripwire() as tripwire:
-        tripwire.before_next_pause = lambda: call(new, "CONFIG", "SET", "rdb-key-save-delay", 700_000)
-        assert "still saving" in run("switch", tripwire.proxy(old), new)
-    assert call(new, "CONFIG", "SET", "rdb-key-save-delay", 0) == "OK"
-    wait_for(lambda: accepts_writes(new), 30)
+    assert "too few replicas" in run("switch", old, new, status=1) and accepts_writes(old)
+
+
+def test_a_repeated_switch_reports_a_target_that_refuses_writes(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    run("switch", old, new, "--method", "scan")
+    assert call(new, "CONFIG", "SET", "min-replicas-to-write", 1) == "OK"
+    assert "too few replicas" in run("switch", old, new, status=1)
+
+
+def test_a_target_that_hides_its_commands_is_refused(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    assert call(new, "ACL", "SETUSER", "default", "-command") == "OK"
+    assert "refuses COMMAND INFO" in run("sync", old, new, "--once", "--method", "scan", status=1)

@@ -130,9 +130,8 @@ Status give_up_kept_data(Node& node) {
     KEEL_TRY(node.call({"REPLICAOF", link.text("master_host"), link.text("master_port")}));
     // The promotion has reset and saved both settings.
     KEEL_TRY(node.call({"CONFIG", "SET", std::string{kKeepDataTime}, std::to_string(*time_s)}));
-    KEEL_TRY(node.call({"CONFIG", "REWRITE"}));
     KEEL_TRY(node.call({"EXEC"}));
-    return {};
+    return save_configuration(node, "After a restart it would be a primary again");
 }
 
 Result<std::string> find_replication_obstacle(Deployment& source, Deployment& target) {

@@ -245,7 +245,9 @@ class Switch {
         KEEL_TRY(check_memory_limit(migration_.target.first().node));
         KEEL_TRY(source_can_follow_, can_follow_target(migration_));
         needs_source_as_replica_ = !check_enough_replicas(migration_.target.first().node, /*source_will_follow=*/false);
-        return check_enough_replicas(migration_.target.first().node, source_can_follow_ && fence_);
+        // The source becomes a replica only after that snapshot, which can take long.
+        KEEL_TRY(const bool must_save, relies_on_snapshots(migration_.target.first().node));
+        return check_enough_replicas(migration_.target.first().node, source_can_follow_ && fence_ && !must_save);
     }
 
     Status stop_writes_and_complete(std::int64_t pause_ms) {
@@ -350,8 +352,7 @@ class Switch {
             return print_warning("the source still accepts writes, which would be lost. Shut it down");
         }
         succeeds(fence_->dismiss_clients());
-        const bool is_replica =
-            (is_saved() || needs_source_as_replica_) && source_can_follow_ && succeeds(attach_source());
+        const bool is_replica = is_saved() && source_can_follow_ && succeeds(attach_source());
         if (is_replica && succeeds(fence_->lift())) {
             if (succeeds(check_source_follows())) print_result("The source is now a replica of the target.");
             return;
@@ -369,6 +370,10 @@ class Switch {
     Status check_source_follows() {
         KEEL_TRY(Deployment source, Deployment::connect(options_.source));
         KEEL_TRY(const bool has_contact, await_contact(migration_.target.first().node, source.first().node));
+        KEEL_TRY(const LinkState link, read_link_state(migration_.target.first().node, source.first().node));
+        if (needs_source_as_replica_ && !link.is_up)
+            print_warning(
+                "because of its min-replicas-to-write, the target refuses writes until the source has synchronized");
         if (has_contact) return {};
         return Error{
             "the source is now a replica, but has not reached the target, so its data falls behind. See its log"};
@@ -404,6 +409,17 @@ class Switch {
     bool needs_source_as_replica_ = false;  // for the target's min-replicas-to-write
 };
 
+// The target may be that of a rehearsal, so the source is not made its replica.
+Status check_unattached_target(Migration& migration) {
+    if (!save_switched_data(migration.target).value_or(false))
+        print_warning("keep the source's data until the target has saved a snapshot");
+    if (migration.target.kind() != Deployment::Kind::single) return {};
+    const Status is_writable = check_enough_replicas(migration.target.first().node, /*source_will_follow=*/false);
+    if (is_writable) return {};
+    return Error{fmt::format("the source has been switched, but {}. REPLICAOF makes the source such a replica",
+                             is_writable.error().text())};
+}
+
 // An earlier run may have died before it had ended the pause.
 Status confirm_finished(const Options& options, Migration& migration) {
     if (migration.fence_stage == FenceStage::committed) {
@@ -414,7 +430,7 @@ Status confirm_finished(const Options& options, Migration& migration) {
             return Error{fmt::format("the source has been switched, but this target is empty. {}", kManualRemedy)};
         KEEL_TRY(Fence fence, Fence::connect(migration.source));
         KEEL_TRY(fence.dismiss_clients());
-        KEEL_TRY(is_replica ? fence.lift() : Status{});
+        KEEL_TRY(is_replica ? fence.lift() : check_unattached_target(migration));
     }
     print_result(
         fmt::format("The source has already been switched, and refuses writes. If that switch was to {}, "

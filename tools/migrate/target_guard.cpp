@@ -36,6 +36,9 @@ Result<std::int64_t> count_client_writes(Node& node, Bytes ignored = {}) {
         if (!has_listed_prefix(name, kOwnWrites) && !has_listed_prefix(name, ignored)) names.push_back(name);
     }
     KEEL_TRY(const std::vector<CommandKind> kinds, read_command_kinds(node, names));
+    if (!kinds.empty() && std::ranges::count(kinds, CommandKind::unknown) == std::ssize(kinds))
+        return Error{fmt::format("{} refuses COMMAND INFO, without which the writes of its clients cannot be detected",
+                                 node.name())};
     std::int64_t count = 0;
     for (std::size_t i = 0; i < names.size(); ++i) {
         if (kinds[i] == CommandKind::write) count += statistics.at(names[i]).total;

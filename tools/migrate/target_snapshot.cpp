@@ -22,9 +22,8 @@ Result<bool> save_snapshots(Deployment& target, SaveRefusal refusal, const std::
     };
     std::vector<Saver> savers;
     for (Shard& shard : target.shards()) {
-        KEEL_TRY(const std::optional<std::string> append_only, shard.node.setting("appendonly"));
-        KEEL_TRY(const bool persists, has_persistence(shard.node));
-        if (persists && append_only != "yes") savers.push_back({&shard.node});
+        KEEL_TRY(const bool must_save, relies_on_snapshots(shard.node));
+        if (must_save) savers.push_back({&shard.node});
     }
     while (!savers.empty()) {
         KEEL_TRY(const bool may_wait, has_time());
@@ -41,7 +40,8 @@ Result<bool> save_snapshots(Deployment& target, SaveRefusal refusal, const std::
                 saver = savers.erase(saver);
             } else {
                 return Error{
-                    fmt::format("{} cannot save a snapshot, and refuses writes until it can. See its log for the cause",
+                    fmt::format("{} cannot save a snapshot, and may refuse writes. Correct the cause that its log "
+                                "names, and send it BGSAVE",
                                 saver->node->name())};
             }
         }
@@ -51,6 +51,12 @@ Result<bool> save_snapshots(Deployment& target, SaveRefusal refusal, const std::
 }
 
 }  // namespace
+
+Result<bool> relies_on_snapshots(Node& node) {
+    KEEL_TRY(const std::optional<std::string> append_only, node.setting("appendonly"));
+    KEEL_TRY(const bool persists, has_persistence(node));
+    return persists && append_only != "yes";
+}
 
 Status check_target_can_save(Deployment& target, const std::function<Status()>& keep_waiting) {
     const auto has_time = [&]() -> Result<bool> {

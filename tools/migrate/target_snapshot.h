@@ -10,6 +10,7 @@
 
 namespace keel::migrate {
 
+[[nodiscard]] Result<bool> relies_on_snapshots(Node& node);
 // Before the switch. Fails if a snapshot fails, but not if the target refuses BGSAVE. An error of `keep_waiting` ends the wait.
 [[nodiscard]] Status check_target_can_save(Deployment& target, const std::function<Status()>& keep_waiting);
 // Returns false if the snapshot is still being written. The operator's next step may wait for the tool, so it does not.
