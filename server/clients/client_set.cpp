@@ -316,7 +316,13 @@ void ClientSet::close_gone() {
 
 void ClientSet::close_abandoned() {
     if (batch_.is_running()) return;
-    Session* const abandoned = shares_.last_throttled([](Session& session) { return connection_of(session).hung_up; });
+    Session* abandoned = shares_.last_throttled([](Session& session) { return connection_of(session).hung_up; });
+    if (abandoned == nullptr && shares_.has_ceilings()) {  // a sliced read waits for the ceiling in its lane
+        each([&abandoned](Session& session) {
+            const bool is_throttled = session.is_slicing && session.has_ceiling && session.share.of->may_be_in_debt();
+            if (is_throttled && connection_of(session).hung_up) abandoned = &session;
+        });
+    }
     if (abandoned != nullptr) close(*abandoned);
 }
 

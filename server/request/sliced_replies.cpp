@@ -213,13 +213,16 @@ void SlicedReplies::run_slice() {
 
 void SlicedReplies::start(Lane& lane, const std::shared_ptr<Job>& job) {
     constexpr std::int64_t kPostponeUs = 10'000;
+    constexpr std::int64_t kThrottledUs = 100'000;  // within the credit of a user, so none of its rate is lost
+    const Session& session = job->session;
+    const bool is_throttled =
+        session.has_ceiling && !session.share.is_shard_link && !session.share.of->admit_queued_read();
     retried_ = job.get();
-    const bool is_throttled = job->session.has_ceiling && !job->session.share.of->admit_queued_read();
     const bool is_postponed = is_throttled || server_.waiters.retry(job->session.id, job->request);
     retried_ = nullptr;
     if (!is_postponed) return;
     lane.postponed.push_back(job);
-    requeue_us_ = std::min(requeue_us_, server_.clock.steady_us() + kPostponeUs);
+    requeue_us_ = std::min(requeue_us_, server_.clock.steady_us() + (is_throttled ? kThrottledUs : kPostponeUs));
 }
 
 // Returns false if the job must skip its turn.

@@ -290,6 +290,24 @@ def test_requests_that_have_waited_for_a_sliced_read_keep_the_ceiling(start, com
         assert time.monotonic() - started > 2
 
 
+def test_departed_clients_with_a_queued_read_do_not_fill_maxclients(start):
+    server = start({**USERS, "maxclients": 12})
+    with server.client() as c:
+        c("EVAL", "for i = 1, 30000 do redis.call('SADD', 'big', 'member' .. i) end", 0)
+        clients = [login(server) for _ in range(11)]
+        set_delay(c, HOLD_US)
+        for client in clients:
+            client.send("SMEMBERS", "big")
+        wait_for_blocked(c, 11)
+        assert c("CONFIG", "SET", "user-limit", "app bandwidth 1kb") == "OK"
+        set_delay(c, 0)
+        wait_for(lambda: int(info_of(c, "clients")["blocked_clients"]) <= 10)
+        for client in clients:
+            client.close()
+        server.wait_until_idle()
+        assert [login(server, "other")("PING") for _ in range(10)] == ["PONG"] * 10
+
+
 def test_a_refused_write_gets_no_further_turn(start):
     server = start(USERS)
     with server.client() as c:
