@@ -69,7 +69,11 @@ PeerState GroupSearch::own_state() const {
 }
 
 std::string GroupSearch::answer(std::int64_t asked_us) const {
-    if (!node_.voters().active()) return wire::format_reply({AnswerCode::not_a_voter});
+    if (!node_.voters().active()) {
+        const bool is_starting = settings_.replication.consistency_voters > 0 && !table().is_configured();
+        return is_starting ? "-LOADING this server has not read its voter file yet"
+                           : wire::format_reply({AnswerCode::not_a_voter});
+    }
     PeerState state = own_state();
     state.asked_us = asked_us;
     return state.text();
@@ -123,14 +127,15 @@ void GroupSearch::ask_peers() {
     asked_us_ = now_us;
     node_.voters().peers().note_questions_sent();
     const PeerTable::Entry* const former = table().former();
-    if (former != nullptr && !std::ranges::contains(table().entries(), former->address, &PeerTable::Entry::address))
-        host_.ask_peer(former->address, format_peer_question(now_us));
-    for (const PeerTable::Entry& entry : table().entries()) {
+    const auto ask = [&](const PeerTable::Entry& entry) {
         constexpr std::int64_t kRefusalDelayUs = 1'000'000;  // each refused login is in the peer's ACL LOG
         const bool has_refused = entry.last && entry.last->role == Role::refusing;
         if (!has_refused || now_us - entry.last->asked_us >= kRefusalDelayUs)
             host_.ask_peer(entry.address, format_peer_question(now_us));
-    }
+    };
+    if (former != nullptr && !std::ranges::contains(table().entries(), former->address, &PeerTable::Entry::address))
+        ask(*former);
+    std::ranges::for_each(table().entries(), ask);
 }
 
 template <typename Test>
@@ -295,7 +300,7 @@ std::string GroupSearch::obstacle() const {
         return "this server has no voter list, but its group has a primary or is electing one, so it refuses writes";
     constexpr Bytes kIsCopy =
         "another server of the group was running with the same voter file, so this one stays out of the group. If its "
-        "directory is a copy, stop it and delete that file. Otherwise restart it";
+        "directory is a copy, stop it and delete that file, and in a cluster nodes.conf too. Otherwise restart it";
     if (!node_.voters().active()) return {};
     const bool is_copy = table().identity() == PeerTable::Identity::copy;
     if (!table().is_configured()) return std::string{is_copy ? kIsCopy : ""};

@@ -134,7 +134,7 @@ bool Node::accepts(Bytes handshake_reply) {
         link_.fail(
             "another server of the group has the same voter file, so this one stays out. If its directory is a copy, "
             "stop "
-            "it and delete that file. Otherwise restart it");
+            "it and delete that file, and in a cluster nodes.conf too. Otherwise restart it");
         return false;
     }
     if (voters_.switch_to_named_primary(greeting) || apply_redirect(handshake_reply, link_, host_)) return false;

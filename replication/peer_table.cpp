@@ -129,9 +129,9 @@ void PeerTable::begin() {
     begun_us_ = clock_.steady_us();
     begun_epoch_ = record_.epoch;
     first_asked_us_.reset();
-    has_moved_ = false;
     const Voter* const own = record_.voters.find(record_.id);
     if (own != nullptr && record_.voters.all.size() > 1) former_ = Entry{own->address};
+    listed_address_ = own != nullptr ? own->address : Address{};
     if (!is_configured()) return;
     for (const Voter& voter : record_.voters.all) {
         if (voter.id != record_.id) loaded_.push_back(voter.address);
@@ -144,6 +144,15 @@ void PeerTable::note_questions_sent() {
     if (!first_asked_us_) first_asked_us_ = clock_.steady_us();
 }
 
+void PeerTable::note_list(const VoterList& list) {
+    const Voter* const own = list.find(record_.id);
+    if (is_configured() || identity_ == Identity::copy || list.place <= record_.voters.place || own == nullptr) return;
+    if (!first_asked_us_ || std::exchange(listed_address_, own->address) == own->address) return;
+    former_ = Entry{own->address};
+    first_asked_us_.reset();
+    identity_ = Identity::unknown;
+}
+
 void PeerTable::note_joined() {
     if (identity_ != Identity::unknown) former_.reset();
 }
@@ -153,10 +162,13 @@ void PeerTable::judge_by_former_address() {
     identity_ = Identity::original;
     if (!former_ || former_->address.host.empty()) return former_.reset();
     const std::optional<PeerState>& answer = former_->last;
-    has_moved_ = !answer || (!answer->id.empty() && !is_self(*answer));
     if (!answer) {
         if (!first_asked_us_ || clock_.steady_us() - *first_asked_us_ < kFormerPatienceUs)
             identity_ = Identity::unknown;
+        return;
+    }
+    if (answer->role == PeerState::Role::refusing) {  // a later answer may tell which server it is
+        if (answer->error.starts_with("LOADING") && current(*former_) != nullptr) identity_ = Identity::unknown;
         return;
     }
     if (answer->id == record_.id && !is_self(*answer) && !answer->is_copy) note_copy();
@@ -223,7 +235,7 @@ std::optional<Address> PeerTable::take_suspect() {
 void PeerTable::on_answer(const Address& peer, PeerState state) {
     if (asked_suspect_ == peer) {
         asked_suspect_.reset();
-        const bool is_twin = state.id == record_.id && !is_self(state);
+        const bool is_twin = state.id == record_.id && !is_self(state) && !state.is_copy;
         if (is_twin && state.role == PeerState::Role::leader && state.epoch >= record_.epoch) note_copy();
     }
     if (former_ && former_->address == peer) former_->last = state;

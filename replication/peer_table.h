@@ -16,7 +16,8 @@
 //   2. It contacts an address of its voter file that the setting lacks only after a sign that this address belongs to the
 //      listed group. So a group on copied directories never reaches the original one.
 //   3. If two servers with one voter id still reach the primary, it tells the later one that it is a copy (voter_acks.h).
-//      So is a server that finds a primary with its own id: by its later epoch, or by asking it.
+//      So is a server that finds a primary with its own id: by its later epoch, or by asking it. A copy is no
+//      candidate, and steps down if it is a primary.
 //
 // Not here: what a server without a group does with the answers (group_search.h).
 #pragma once
@@ -113,8 +114,8 @@ class PeerTable {
     void note_questions_sent();
     // It has become the primary, or has a link to it.
     void note_joined();
-    // Without the setting: it has not found itself at that address.
-    [[nodiscard]] bool has_moved() const { return has_moved_; }
+    // Without the setting, its address in a newer list of another voter is asked too: this may be the old machine.
+    void note_list(const VoterList& list);
     // A voter has sent a request that was meant for this server.
     void note_request(const Address& voter);
     // A server of the listed group is at this address.
@@ -160,7 +161,7 @@ class PeerTable {
     Identity identity_ = Identity::original;
     std::optional<Entry> former_;
     std::optional<std::int64_t> first_asked_us_;
-    bool has_moved_ = false;
+    Address listed_address_;  // the last one that `former_` has had
     std::optional<Address> suspect_;
     std::optional<Address> asked_suspect_;
     std::vector<Address> loaded_;       // of the other voters in the voter file

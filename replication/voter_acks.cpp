@@ -45,7 +45,7 @@ void VoterAcks::warn_of_duplicates() {
         warned_us_ = clock_.steady_us();
         return log_warning(
             "{} and {} use the same voter file, and do not count. Stop the server whose directory was copied, remove "
-            "its voter file, and restart it",
+            "its voter file and any nodes.conf, and restart it",
             (*one)->name(), (*other)->name());
     }
 }

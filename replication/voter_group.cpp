@@ -386,12 +386,12 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     // Another replica names the primary that this server cannot reach. Its link may be dead too, so the majority decides.
     const auto* const primary = std::get_if<KnownPrimary>(&answer);
     if (primary != nullptr && primary->id == record_.id) {
-        const bool is_later = primary->epoch > acks_.last_led_epoch();
-        if (is_later) peers_.note_own_leader(primary->epoch);
-        // Twins can win the same epoch, each with another voter. The one that has moved gives way.
-        const bool may_be_twin = is_later || (primary->epoch == acks_.last_led_epoch() && peers_.has_moved());
-        if (may_be_twin && primary->address && !primary->address->host.empty()) peers_.note_suspect(*primary->address);
+        if (primary->epoch > acks_.last_led_epoch()) peers_.note_own_leader(primary->epoch);
+        // Twins can win the same epoch. If both give way, the other voters elect a primary.
+        if (primary->epoch >= acks_.last_led_epoch() && primary->address && !primary->address->host.empty())
+            peers_.note_suspect(*primary->address);
     }
+    if (const auto* const granted = std::get_if<PreVoteGranted>(&answer)) peers_.note_list(granted->voters);
     if (primary != nullptr && primary->address) peers_.note_member(*primary->address);
     if (primary != nullptr && primary->id != voter && primary->epoch == record_.epoch && primary->address &&
         node_.replicates_from(*primary->address) && rules_.ignores_lone_primary)
@@ -404,7 +404,7 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
 // A voter with modified data is a candidate too: it fetches unmodified data, or yields.
 Candidacy VoterGroup::candidacy() const {
     if (!is_voter() || !file_.is_saved() || !disk_.can_lead() || !host_.may_lead()) return Candidacy::none;
-    if (link_status().is_out_of_memory) return Candidacy::none;
+    if (link_status().is_out_of_memory || peers_.identity() == PeerTable::Identity::copy) return Candidacy::none;
     if (host_.assigned_primary()) return Candidacy::by_cluster;
     return settings_.replication.priority > 0 ? Candidacy::automatic : Candidacy::none;
 }
@@ -621,7 +621,7 @@ void VoterGroup::check_quorum() {
     }
     const bool has_quorum =
         acks_.check_quorum(record_.voters, record_.id, publisher_.leads_current_epoch(), settings_.process.hz);
-    const bool lacks = record_.voters.formed && (!has_quorum || peers_.identity() == PeerTable::Identity::copy);
+    const bool lacks = record_.voters.formed && !has_quorum;
     if (lacks != std::exchange(lacks_majority_, lacks)) {
         if (lacks) {
             log_warning(
@@ -716,6 +716,16 @@ void VoterGroup::tick() {
     const bool promises_leases = settings_.replication.lease_reads || lease_.is_binding(now_us);
     if (promises_leases != std::exchange(record_.promises_leases, promises_leases)) file_.save();
     if (peers_.is_configured() != std::exchange(record_.has_peers, peers_.is_configured())) file_.save();
+    if (peers_.identity() == PeerTable::Identity::copy) {
+        election_.cancel();
+        const auto other =
+            std::ranges::find_if(record_.voters.all, [this](const Voter& one) { return one.id != record_.id; });
+        if (!node_.leads() || other == record_.voters.all.end()) return;
+        log_warning("Stepping down: another server of the group has the same voter file");
+        acks_.begin_epoch(0);
+        lacks_majority_ = false;
+        return host_.switch_primary(address_of(*other));  // it never connects, so its replicas lose their links
+    }
     if (node_.leads()) {
         tick_as_primary();
     } else if (is_recovering_ && node_.has_primary_link() && primary_epoch_ == record_.epoch &&

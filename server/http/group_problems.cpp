@@ -15,8 +15,9 @@ void add_group_problems(const Server& server, std::vector<Problem>& out) {
         const bool is_copy = server.replicator.node().voters().peers().is_taken_for_copy();
         out.push_back({"voters_peers", search.refusal_of_writes() != nullptr ? "critical" : "warning",
                        fmt::format("This server is not part of its group: {}.", obstacle),
-                       is_copy ? "Stop the server whose directory is a copy, and delete its voter file."
-                               : "Give all servers the same consistency-peers and passwords, and start all of them."});
+                       is_copy
+                           ? "Stop the server whose directory is a copy, and delete its voter file and any nodes.conf."
+                           : "Give all servers the same consistency-peers and passwords, and start all of them."});
     }
     if (const std::string obstacle = server.primary_port->obstacle(); !obstacle.empty()) {
         out.push_back({"primary_port_unusable", "critical",

@@ -353,6 +353,35 @@ def test_a_copy_that_starts_before_its_original_stays_out(start, tmp_path):
     primary_of(servers)
 
 
+def test_a_copy_waits_for_an_original_that_is_loading(start, tmp_path):
+    servers = voter_group(start)
+    assert call(servers[0], "DEBUG", "POPULATE", 100) == "OK"
+    directory = copy_of(servers[0], tmp_path)
+    for server in servers:
+        crash(server)
+    servers[0].args = ["--key-load-delay", "40000", "--loading-process-events-interval-bytes", "1024"]
+    servers[0].start(ready="loading")
+    copy = start({"consistency-voters": 3, "dir": directory}, ready="loading")
+    for server in servers[1:]:
+        server.start(ready="loading")
+    wait_for(lambda: is_out(copy), 40)
+    primary_of(servers)
+
+
+def test_the_old_machine_of_a_moved_primary_stays_out_after_a_cold_start(start, tmp_path):
+    old, *others = voter_group(start)
+    directory = copy_of(old, tmp_path)
+    crash(old)
+    moved = start({"consistency-voters": 3, "dir": directory}, ready="loading")
+    wait_for_voters([moved, *others])
+    for server in moved, *others:
+        crash(server)
+    for server in old, moved, *others:
+        server.start(ready="loading")
+    wait_for(lambda: is_out(old), 40)
+    primary_of([moved, *others])
+
+
 def test_a_moved_primary_refuses_writes_on_its_old_machine(start, tmp_path):
     old, second, third = peer_group(start)
     directory, port = copy_of(old, tmp_path), free_port()
