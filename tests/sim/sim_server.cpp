@@ -108,10 +108,8 @@ void SimServer::start() {
     search_.reset(new repl::GroupSearch{*this, *node_, settings_view_, clock_, rules_});
     if (group_.plan().voters > 0) join_voters(saved);
     search_->find_own_entry();
-    // A question to itself does not cross the simulated network.
-    if (const auto* const former = node_->voters().peers().former();
-        former != nullptr && !node_->voters().peers().is_configured() && group_.number_at(former->address) == number_)
-        search_->on_answer(repl::Address{former->address}, search_->answer(clock_.steady_us()));
+    if (const repl::PeerTable& peers = node_->voters().peers(); !peers.is_configured() && peers.former() != nullptr)
+        ask_peer(peers.former()->address, repl::format_peer_question(clock_.steady_us()));
     const bool searches = !primary_ && search_->is_needed();
     if (saved.place)
         node_->restore(*saved.place, !primary_ && !searches);
@@ -325,8 +323,10 @@ void SimServer::on_letter(int from, bool is_answer, const std::string& text) {
 // ---- `consistency-peers`
 
 void SimServer::ask_peer(const repl::Address& peer, const std::string& question) {
-    if (const int to = group_.number_at(peer); to >= 0 && group_.can_connect(number_, to))
-        group_.post(number_, to, false, question);
+    const int to = group_.number_at(peer);
+    if (to == number_ && !node_->voters().peers().is_configured())  // this does not cross the simulated network
+        return search_->on_answer(repl::Address{peer}, search_->answer(clock_.steady_us()));
+    if (to >= 0 && group_.can_connect(number_, to)) group_.post(number_, to, false, question);
 }
 
 void SimServer::await_group() {
