@@ -7,6 +7,7 @@
 #include <ranges>
 #include <set>
 
+#include "protocol/base/words.h"
 #include "replication/peer_restart.h"
 #include "tools/migrate/console.h"
 
