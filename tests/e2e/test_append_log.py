@@ -724,7 +724,7 @@ def test_growth_starts_a_rewrite(start):
         for _ in range(40):
             c.pipeline([["SET", "k", "v" * 1000]] * 20)
         rewritten(server)
-        assert int(persistence(server)["aof_current_size"]) < 600_000
+        assert int(persistence(server)["aof_current_size"]) < 40 * 20 * 1000  # less than the values that were written
         assert c("GET", "k") == b"v" * 1000
 
 

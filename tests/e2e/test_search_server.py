@@ -25,6 +25,7 @@ SIZE = 3000
 LONG = ["FT.SEARCH", "i", "word*", "SORTBY", "n", "LIMIT", 0, SIZE, "RETURN", 1, "n"]
 TEMPORARY = "FT.CREATE i PREFIX 1 doc: TEMPORARY 1 SCHEMA n NUMERIC"
 SCRIPT = "return redis.call(unpack(ARGV))"
+UNTIMED = {"search-time-limit-ms": 0}  # A query waits for the build of its index, which can take minutes with sanitizers.
 
 
 @contextlib.contextmanager
@@ -196,8 +197,8 @@ def test_a_cursor_belongs_to_its_user(start):
 
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
 def test_a_build_pauses_at_maxmemory_and_resumes(start, policy):
-    server = primary(start, {"maxmemory-policy": policy})
-    replica = replica_of(start, server, {"maxmemory": 1})
+    server = primary(start, {"maxmemory-policy": policy, **UNTIMED})
+    replica = replica_of(start, server, {"maxmemory": 1, **UNTIMED})
     with server.client() as c:
         run(c, *wordy_documents(SIZE))
         together(server, replica)
@@ -213,7 +214,7 @@ def test_a_build_pauses_at_maxmemory_and_resumes(start, policy):
 
 
 def test_a_build_evicts_only_what_it_needs(start):
-    with start({"maxmemory-policy": "allkeys-random"}).client() as c:
+    with start({"maxmemory-policy": "allkeys-random", **UNTIMED}).client() as c:
         run(c, *wordy_documents(SIZE))
         run(c, ["CONFIG", "SET", "maxmemory", stat(c, "used_memory") + 3 * tiers.MB], CREATE, COUNT, "CONFIG SET maxmemory 0")
         assert SIZE / 20 < count(c) == c("DBSIZE") < SIZE
@@ -236,7 +237,7 @@ def test_a_build_from_the_aof_completes_at_maxmemory(start):
 
 
 def test_a_query_is_not_charged_for_the_build_that_it_waits_for(start):
-    with start().client() as c:
+    with start(UNTIMED).client() as c:
         run(c, *wordy_documents(SIZE))
         assert run(c, "CONFIG SET maxmemory-clients 1mb", CREATE, COUNT)[-1] == [SIZE]
 
