@@ -148,7 +148,9 @@ void ThisNode::check_invariants() const {
 }
 
 std::string ThisNode::find_down_reason(std::int64_t now) {
-    if (is_silent()) return "this node has restarted without data and waits for a replica to take over";
+    if (is_silent())
+        return fmt::format("this node has restarted without {} and waits for a replica to take over",
+                           host_.data().is_empty ? "data" : "its voter file");
     const Node& self = nodes_.self();
     std::size_t voters = self.is_voting_primary() ? 1 : 0;
     std::size_t reached = voters;

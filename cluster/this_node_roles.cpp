@@ -23,6 +23,11 @@ std::vector<Node*> possible_successors(const Nodes& nodes) {
     return found;
 }
 
+// nodes.conf names a voter group that the voter file does not. The directory may be a copy or a backup of any age.
+bool has_lost_voter_file(const Node& self, const DataState& data) {
+    return self.voter_group.digest != 0 && data.voter_group == 0;
+}
+
 }  // namespace
 
 void ThisNode::poll_failover(std::int64_t now) {
@@ -116,14 +121,17 @@ bool ThisNode::resume_primary_role(const SlotSet& known, std::uint64_t epoch, st
 
 // ---- A primary that restarts without data
 
-// Its replicas would resync and lose their data too.
+// Its replicas would resync and lose their data too. So would its voters, if it has data but has left their group.
 void ThisNode::go_silent_if_empty(std::int64_t now) {
     const std::size_t replicas = possible_successors(nodes_).size();
-    if (is_silent_ || nodes_.self().slot_count == 0 || replicas == 0 || !host_.data().is_empty) return;
+    if (is_silent_ || nodes_.self().slot_count == 0 || replicas == 0) return;
+    const DataState data = host_.data();
+    if (!data.is_empty && !has_lost_voter_file(nodes_.self(), data)) return;
     is_silent_ = true;
     retention_.set_silent(true);
     silent_since_us_ = now;
-    log_warning("This primary has started without data. Checking whether one of its {} replicas has data", replicas);
+    log_warning("This primary has started without {}. Checking whether one of its {} replicas has data",
+                data.is_empty ? "data" : "its voter file", replicas);
 }
 
 // A replica with a greater offset proves that writes were lost here. This node then reports FAIL about itself, which starts
@@ -131,7 +139,10 @@ void ThisNode::go_silent_if_empty(std::int64_t now) {
 void ThisNode::poll_silence(std::int64_t now) {
     if (!is_silent_) return;
     Node& self = nodes_.self();
-    const std::uint64_t offset = has_lost_history_ ? 0 : host_.data().offset;
+    const DataState data = host_.data();
+    // The offset of such data proves nothing, but only the voters of its former group take precedence over it.
+    const bool has_unverified_data = !data.is_empty && has_lost_voter_file(self, data);
+    const std::uint64_t offset = has_lost_history_ || has_unverified_data ? 0 : data.offset;
     const bool is_early = now - silent_since_us_ < kStartDelayUs;  // it could not serve yet anyway
     bool is_behind = false;
     bool awaits_replica = false;
@@ -140,7 +151,8 @@ void ThisNode::poll_silence(std::int64_t now) {
         // The FAIL flag may come from nodes.conf, and is cleared only by a PONG.
         const bool is_unheard = replica->data_received_us == 0;
         const bool is_running = replica->is_up() || (!is_unheard && now - replica->data_received_us <= timeout_us());
-        const bool is_ahead = is_running && replica->offset > offset;
+        const bool is_eligible = !has_unverified_data || replica->voter_group.digest == self.voter_group.digest;
+        const bool is_ahead = is_running && is_eligible && replica->offset > offset;
         is_behind = is_behind || is_ahead;
         if (is_ahead && replica->voter_group.digest != 0) ++voters_with_data;
         awaits_replica = awaits_replica || (is_unheard && (is_early || (is_running && replica->failures == 0)));
@@ -150,7 +162,8 @@ void ThisNode::poll_silence(std::int64_t now) {
     const std::int64_t stuck_us =
         kVoterElectionUs * std::max<std::int64_t>(voters_with_data, self.voter_group.digest != 0 ? 1 : 0);
     if ((!is_behind && !awaits_replica) || now - silent_since_us_ > 2 * context_.election_timeout_us() + stuck_us) {
-        log_warning("No replica with data has taken over: this primary serves its slots with an empty dataset");
+        log_warning("No replica with data has taken over: this primary serves its slots with {}",
+                    data.is_empty ? "an empty dataset" : "the data that it has loaded");
         end_silence();
         return config_changed();
     }

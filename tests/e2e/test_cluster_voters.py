@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """The primary of a shard in the cluster and the primary of its voters are the same node."""
+import os
 import shutil
 import signal
 import time
@@ -9,7 +10,7 @@ import pytest
 from clusters import Router, agreed, cluster, fill, id_of, missing, order, start_again, start_node, stop, view
 from group import replication
 from keel import keel_only, plain_only, stopped, wait_for
-from levels import faulty_fsync
+from levels import call, faulty_fsync
 
 pytestmark = [keel_only, plain_only]
 VOTERS = {"consistency-voters": 3, "appendonly": "yes"}
@@ -86,3 +87,60 @@ def test_a_copy_of_a_primary_does_not_take_its_address(start, tmp_path):
         wait_for(lambda: view(replica)[primary_id].flags & {"fail?", "fail"}, 30)
         time.sleep(2)  # for several of the copy's pings
         assert view(replica)[primary_id].address.startswith(address)
+
+
+def outdated_copy(nodes, directory):
+    """Copies the primary's files except the voter file, and then makes one more write."""
+    primary = nodes[0]
+    fill(nodes)
+    with stopped(primary):
+        shutil.copy(primary.file("nodes.conf"), directory)
+        shutil.copytree(primary.file("appendonlydir"), directory / "appendonlydir")
+    with primary.client() as c:
+        assert c("CONSISTENCY", "STRONG", "SET", "after the copy", 1) == "OK"
+
+
+def assert_has_newest_write(nodes):
+    wait_for(lambda: any(replication(node)["role"] == "master" for node in nodes), 60, 0.1, "a new primary")
+    with Router(nodes) as router:
+        assert router("CONSISTENCY", "STRONG", "GET", "after the copy") == b"1"
+
+
+def test_voters_replace_a_primary_that_was_restored_without_its_voter_file(start, tmp_path):
+    primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
+    ready(nodes)
+    outdated_copy(nodes, tmp_path)
+    with stopped(replicas[0]), stopped(replicas[1]):
+        stop(primary)
+        shutil.rmtree(primary.file("appendonlydir"))
+        shutil.copytree(tmp_path / "appendonlydir", primary.file("appendonlydir"))
+        os.unlink(primary.file("dump.rdb.voter"))
+        start_again(primary)
+    assert_has_newest_write(replicas)
+    ready(nodes)
+    assert call(primary, "DBSIZE") == call(replicas[0], "DBSIZE")
+
+
+def test_a_copy_of_a_primary_without_its_voter_file_does_not_replace_the_data(start, tmp_path):
+    primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
+    ready(nodes)
+    outdated_copy(nodes, tmp_path)
+    with stopped(primary):
+        start_node(start, config={**VOTERS, "dir": tmp_path}, ready="loading")
+        assert_has_newest_write(replicas)
+
+
+def test_a_restored_primary_keeps_its_data_if_all_voter_files_were_deleted(start, tmp_path):
+    primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
+    ready(nodes)
+    outdated_copy(nodes, tmp_path)
+    for node in (*replicas, primary):
+        stop(node)
+        os.unlink(node.file("dump.rdb.voter"))
+    shutil.rmtree(primary.file("appendonlydir"))
+    shutil.copytree(tmp_path / "appendonlydir", primary.file("appendonlydir"))
+    for node in nodes:
+        start_again(node)
+    ready(nodes)
+    assert replication(primary)["role"] == "master" and call(primary, "DBSIZE") > 0
+    wait_for(lambda: call(primary, "EXISTS", "after the copy") == 0)
