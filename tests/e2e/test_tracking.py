@@ -440,7 +440,8 @@ def test_figures(server, c):
     assert info_of(c, "clients")["tracking_clients"] == "3"
     c("FLUSHALL")
     assert info_of(c, "stats")["tracking_total_keys"] == "0"
-    a("CLIENT", "TRACKING", "OFF")
+    assert a.read() == ALL
+    assert a("CLIENT", "TRACKING", "OFF") == "OK"
     assert info_of(c, "clients")["tracking_clients"] == "2"
     kept.socket.close()
 
