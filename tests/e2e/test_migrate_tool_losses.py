@@ -366,3 +366,30 @@ def test_a_target_that_hides_its_commands_is_refused(start):
     add_keys(old, "key", 10)
     assert call(new, "ACL", "SETUSER", "default", "-command") == "OK"
     assert "refuses COMMAND INFO" in run("sync", old, new, "--once", "--method", "scan", status=1)
+
+
+def test_a_repeated_switch_reports_a_target_that_has_crashed_before_its_snapshot(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel", SNAPSHOTS)
+    add_keys(old, "early", 10)
+
+    def write_after_the_first_snapshot():
+        add_keys(old, "late", 10)
+        call(new, "CONFIG", "SET", "rdb-key-save-delay", 2_000_000)
+
+    with Tripwire() as tripwire:
+        tripwire.before_next_pause = write_after_the_first_snapshot
+        assert "still saving" in run("switch", tripwire.proxy(old), new)
+    crash_and_restart(new)
+    assert call(new, "DBSIZE") == 10
+    assert "precedes the switch" in run("switch", old, new, status=1)
+    assert call(old, "CONFIG", "SET", "min-replicas-to-write", 0) == "OK"
+    run("switch", old, new, "--replace")
+    assert call(new, "DBSIZE") == 20
+
+
+def test_a_slow_snapshot_of_the_target_outlasts_the_idle_timeout_of_the_source(start):
+    old = start_server(start, "redis-7.0", {"timeout": 2})
+    new = start_server(start, "keel", {**SNAPSHOTS, "rdb-key-save-delay": 500_000})
+    add_keys(old, "key", 10)
+    run("switch", old, new, "--method", "scan")
+    assert call(new, "DBSIZE") == 10

@@ -209,15 +209,20 @@ Status promote(Deployment& replica, const Deployment& primary) {
     return {};
 }
 
+Result<bool> has_run_replicaof(Node& node) {
+    KEEL_TRY(CommandStatistics statistics, read_command_statistics(node));
+    const auto has_succeeded = [&](const char* name) { return statistics[name].total > statistics[name].failed; };
+    return has_succeeded("replicaof") || has_succeeded("slaveof");
+}
+
 Status complete_manual_promotion(Deployment& target, const Deployment& source) {
     Node& node = target.first().node;
     KEEL_TRY(const std::optional<std::string> own_time, read_own_keep_data_time(node));
     if (own_time) {
         KEEL_TRY(node.call({"CONFIG", "SET", std::string{kKeepDataTime}, *own_time}));
     }
-    KEEL_TRY(CommandStatistics statistics, read_command_statistics(node));
-    const auto has_succeeded = [&](const char* name) { return statistics[name].total > statistics[name].failed; };
-    if (!has_succeeded("replicaof") && !has_succeeded("slaveof")) return {};
+    KEEL_TRY(const bool was_promoted, has_run_replicaof(node));
+    if (!was_promoted) return {};
     KEEL_TRY(const std::optional<std::string> password, node.setting("masterauth"));
     if (has_other_login(source, target) && password == source.endpoint().connection.password) {
         KEEL_TRY(node.call({"CONFIG", "SET", "masterauth", "", "masteruser", ""}));

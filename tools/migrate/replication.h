@@ -20,6 +20,8 @@ namespace keel::migrate {
 // Also removes the primary's credentials, unless they are the replica's own, undoes extend_keep_data_time(), and saves
 // the configuration.
 [[nodiscard]] Status promote(Deployment& replica, const Deployment& primary);
+// Since it started. A server that hides its statistics has not.
+[[nodiscard]] Result<bool> has_run_replicaof(Node& node);
 // The rest of promote(), for a target that an operator may have promoted: its file can still name the source.
 [[nodiscard]] Status complete_manual_promotion(Deployment& target, const Deployment& source);
 

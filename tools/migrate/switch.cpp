@@ -200,13 +200,21 @@ class Switch {
             KEEL_TRY(write_calls_at_start_, read_write_calls(migration_.source));
         }
         KEEL_TRY(method_ == Method::scan ? prepare_by_scan() : prepare_by_replication());
-        const auto catch_up = [this] { return method_ == Method::scan ? tracker_.catch_up() : await_source_offset(); };
+        const auto catch_up = [this] { return method_ == Method::scan ? catch_up_by_scan() : await_source_offset(); };
         KEEL_TRY(await_background_work(migration_.target, catch_up));
         KEEL_TRY(check_target_can_save(migration_.target, catch_up));
         KEEL_TRY(connect_fence());  // the source may have closed the idle connections
         // This fails if another run has taken over meanwhile, so a rollback never lifts the fence of a finished switch.
         KEEL_TRY(migration_.target.first().node.call({"PING"}));
         return catch_up();
+    }
+
+    // The source may close idle connections while the target saves.
+    Status catch_up_by_scan() {
+        for (Shard& shard : migration_.source.shards()) {
+            KEEL_TRY(shard.node.call({"PING"}));
+        }
+        return tracker_.catch_up();
     }
 
     Status connect_fence() {
@@ -409,8 +417,25 @@ class Switch {
     bool needs_source_as_replica_ = false;  // for the target's min-replicas-to-write
 };
 
+// The target's history leaves the source's before its end, and not through a promotion by the running process.
+Result<bool> has_restarted_from_before_switch(Migration& migration) {
+    const client::InfoFields& source = migration.source.first().info;
+    Shard& target = migration.target.first();
+    if (target.info.text("master_replid2") != source.text("master_replid")) return false;
+    if (integer_field(target.info, "second_repl_offset") > integer_field(source, "master_repl_offset")) return false;
+    KEEL_TRY(const bool was_promoted, has_run_replicaof(target.node));
+    if (was_promoted || integer_field(target.info, "rdb_last_load_keys_loaded") == 0) return false;
+    return relies_on_snapshots(target.node);
+}
+
 // The target may be that of a rehearsal, so the source is not made its replica.
 Status check_unattached_target(Migration& migration) {
+    KEEL_TRY(const bool is_outdated, has_restarted_from_before_switch(migration));
+    if (is_outdated)
+        return Error{fmt::format(
+            "the target has restarted from a snapshot that precedes the switch, so do not make the source "
+            "its replica. keel-migrate verify shows what it lacks. {}. Then repeat the command with --replace",
+            kManualRemedy)};
     if (!save_switched_data(migration.target).value_or(false))
         print_warning("keep the source's data until the target has saved a snapshot");
     if (migration.target.kind() != Deployment::Kind::single) return {};
