@@ -72,11 +72,12 @@ bool Share::must_wait(const Session& session, const Call& call) {
     return may_be_in_debt_ && !never_waits(session, call);
 }
 
-// The user's other connections keep it slightly in debt. If their requests are costly, the read may never find a small debt.
+// The user's other connections can keep it in debt for ever. So a read also starts if the previous one lies as far back
+// as the debt reaches ahead. Each read adds to the debt, so their intervals grow until they match their cost.
 bool Share::admit_queued_read() {
     const std::int64_t now_us = all_.clock_.steady_us();
-    const bool is_overdue = admitted_read_us_ == 0 || static_cast<double>(now_us - admitted_read_us_) >= kMaxDebtUs;
-    if (debt_end_us() > static_cast<double>(now_us) + kMaxCreditUs && !is_overdue) return false;
+    const double debt_us = debt_end_us() - static_cast<double>(now_us);
+    if (debt_us > std::max(kMaxCreditUs, static_cast<double>(now_us - admitted_read_us_))) return false;
     admitted_read_us_ = now_us;
     return true;
 }

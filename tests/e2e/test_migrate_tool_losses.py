@@ -380,7 +380,7 @@ def test_a_repeated_switch_reports_a_target_that_has_crashed_before_its_snapshot
         tripwire.before_next_pause = write_after_the_first_snapshot
         assert "still saving" in run("switch", tripwire.proxy(old), new)
     crash_and_restart(new)
-    assert call(new, "DBSIZE") == 10
+    assert call(new, "DBSIZE") == 10 and call(new, "CONFIG", "SET", "rdb-key-save-delay", 0) == "OK"
     assert "precedes the switch" in run("switch", old, new, status=1)
     assert call(old, "CONFIG", "SET", "min-replicas-to-write", 0) == "OK"
     run("switch", old, new, "--replace")

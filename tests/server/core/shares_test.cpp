@@ -117,6 +117,32 @@ TEST_CASE("shares: a debt is at most ten seconds, and ends when the limit change
     CHECK(clients.request(connection));
 }
 
+TEST_CASE("shares: queued reads start although other connections keep their user in debt") {
+    SharedClients clients;
+    clients.shares().set_limits({{"app", {.bytes_per_s = 1000}}});
+    Share& share = *clients.connect("app").share.of;
+    clients.saturate(400, 0, 1000);
+    for (int turn = 0; turn < 20; ++turn) {
+        CHECK(share.admit_queued_read());
+        clients.saturate(1000, 0, 1000);
+    }
+}
+
+TEST_CASE("shares: queued reads keep the ceiling") {
+    SharedClients clients;
+    clients.shares().set_limits({{"app", {.bytes_per_s = 1000}}});
+    Connection& connection = clients.connect("app");
+    int admitted = 0;
+    for (int ms = 0; ms < 60'000; ++ms) {
+        if (connection.share.of->admit_queued_read()) {
+            clients.shares().charge(connection, {.words = {}, .request_bytes = 2000}, /*reply_bytes=*/0);
+            ++admitted;
+        }
+        clients.clock.advance_ms(1);
+    }
+    CHECK(admitted == Approx(30).margin(2));
+}
+
 TEST_CASE("shares: a user is reported after a minute of waiting, and until that has ended") {
     constexpr std::int64_t kMinuteUs = 60'000'000;
     SharedClients clients;
