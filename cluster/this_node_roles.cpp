@@ -25,7 +25,7 @@ std::vector<Node*> possible_successors(const Nodes& nodes) {
 
 // nodes.conf names a voter group that the voter file does not. The directory may be a copy or a backup of any age.
 bool has_lost_voter_file(const Node& self, const DataState& data) {
-    return self.voter_group.digest != 0 && data.voter_group == 0;
+    return data.is_voter && self.voter_group.digest != 0 && data.voter_group == 0;
 }
 
 }  // namespace

@@ -360,7 +360,7 @@ void ReplicaLink::on_line(Bytes line) {
     const bool is_peer = ping_error_.empty() && greeting_.empty() && denial_.empty();
     const bool may_keep_data = has_primary_data_ && settings_.replication.keep_data_s > 0 && owner_.has_data();
     const bool is_strict = ping_error_.empty() && settings_.replication.keep_data_s >= kStrictKeepDataS;
-    is_primary_older_ = false;
+    is_primary_older_ = greeting_.contains("began-without-voter-file");
     if (!(is_peer || is_strict) || !may_keep_data || settings_.cluster_enabled) return on_handshake_done();
     std::string request;
     append_request(request, {"INFO"});

@@ -89,58 +89,100 @@ def test_a_copy_of_a_primary_does_not_take_its_address(start, tmp_path):
         assert view(replica)[primary_id].address.startswith(address)
 
 
-def outdated_copy(nodes, directory):
-    """Copies the primary's files except the voter file, and then makes one more write."""
-    primary = nodes[0]
-    fill(nodes)
-    with stopped(primary):
-        shutil.copy(primary.file("nodes.conf"), directory)
-        shutil.copytree(primary.file("appendonlydir"), directory / "appendonlydir")
-    with primary.client() as c:
-        assert c("CONSISTENCY", "STRONG", "SET", "after the copy", 1) == "OK"
+def copy_without_voter_file(node, directory):
+    with stopped(node):
+        shutil.copy(node.file("nodes.conf"), directory)
+        shutil.copytree(node.file("appendonlydir"), directory / "appendonlydir")
 
 
-def assert_has_newest_write(nodes):
-    wait_for(lambda: any(replication(node)["role"] == "master" for node in nodes), 60, 0.1, "a new primary")
-    with Router(nodes) as router:
+def write_after_copy(primary):
+    assert call(primary, "CONSISTENCY", "STRONG", "SET", "after the copy", 1) == "OK"
+
+
+def restore(node, directory):
+    stop(node)
+    shutil.rmtree(node.file("appendonlydir"))
+    os.unlink(node.file("dump.rdb.voter"))
+    shutil.copytree(directory, node.dir, dirs_exist_ok=True)
+
+
+def assert_voters_take_over(voters):
+    wait_for(lambda: any(replication(node)["role"] == "master" for node in voters), 40, 0.1, "a new primary")
+    with Router(voters) as router:
         assert router("CONSISTENCY", "STRONG", "GET", "after the copy") == b"1"
 
 
-def test_voters_replace_a_primary_that_was_restored_without_its_voter_file(start, tmp_path):
-    primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
+@pytest.fixture
+def copied_shard(start, tmp_path):
+    nodes = cluster(start, 1, 2, config=VOTERS)
     ready(nodes)
-    outdated_copy(nodes, tmp_path)
+    fill(nodes)
+    copy_without_voter_file(nodes[0], tmp_path)
+    write_after_copy(nodes[0])
+    return nodes
+
+
+def test_voters_replace_a_primary_that_was_restored_without_its_voter_file(copied_shard, tmp_path):
+    primary, *replicas = copied_shard
     with stopped(replicas[0]), stopped(replicas[1]):
-        stop(primary)
-        shutil.rmtree(primary.file("appendonlydir"))
-        shutil.copytree(tmp_path / "appendonlydir", primary.file("appendonlydir"))
-        os.unlink(primary.file("dump.rdb.voter"))
+        restore(primary, tmp_path)
         start_again(primary)
-    assert_has_newest_write(replicas)
-    ready(nodes)
+    assert_voters_take_over(replicas)
+    ready(copied_shard)
     assert call(primary, "DBSIZE") == call(replicas[0], "DBSIZE")
 
 
-def test_a_copy_of_a_primary_without_its_voter_file_does_not_replace_the_data(start, tmp_path):
-    primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
+def test_voters_that_start_after_a_restored_primary_keep_their_data(copied_shard, tmp_path):
+    primary, *replicas = copied_shard
+    for node in replicas:
+        stop(node, signal.SIGTERM)
+    restore(primary, tmp_path)
+    start_again(primary)
+    wait_for(lambda: call(primary, "EXISTS", "after the copy") == 0, 60)
+    for node in replicas:
+        start_again(node)
+    assert_voters_take_over(replicas)
+
+
+def test_voters_replace_a_primary_that_was_restored_from_before_their_group(start, tmp_path):
+    primary, *replicas = nodes = cluster(start, 1, 2, config=dict(VOTERS, **{"consistency-voters": 0}))
+    fill(nodes)
+    copy_without_voter_file(primary, tmp_path)
+    for node in reversed(nodes):
+        assert call(node, "CONFIG", "SET", "consistency-voters", 3) == call(node, "CONFIG", "REWRITE") == "OK"
     ready(nodes)
-    outdated_copy(nodes, tmp_path)
+    write_after_copy(primary)
+    with stopped(replicas[0]), stopped(replicas[1]):
+        restore(primary, tmp_path)
+        start_again(primary)
+    assert_voters_take_over(replicas)
+
+
+def test_a_copy_of_a_primary_without_its_voter_file_does_not_replace_the_data(start, copied_shard, tmp_path):
+    primary, *replicas = copied_shard
     with stopped(primary):
         start_node(start, config={**VOTERS, "dir": tmp_path}, ready="loading")
-        assert_has_newest_write(replicas)
+        assert_voters_take_over(replicas)
 
 
-def test_a_restored_primary_keeps_its_data_if_all_voter_files_were_deleted(start, tmp_path):
-    primary, *replicas = nodes = cluster(start, 1, 2, config=VOTERS)
-    ready(nodes)
-    outdated_copy(nodes, tmp_path)
-    for node in (*replicas, primary):
+def test_a_restored_primary_keeps_its_data_if_all_voter_files_were_deleted(copied_shard, tmp_path):
+    primary, *replicas = copied_shard
+    for node in replicas:
         stop(node)
         os.unlink(node.file("dump.rdb.voter"))
-    shutil.rmtree(primary.file("appendonlydir"))
-    shutil.copytree(tmp_path / "appendonlydir", primary.file("appendonlydir"))
-    for node in nodes:
+    restore(primary, tmp_path)
+    for node in copied_shard:
         start_again(node)
-    ready(nodes)
+    ready(copied_shard)
     assert replication(primary)["role"] == "master" and call(primary, "DBSIZE") > 0
     wait_for(lambda: call(primary, "EXISTS", "after the copy") == 0)
+
+
+def test_a_primary_that_restarts_with_voters_disabled_does_not_wait_for_them(copied_shard):
+    primary, first, _ = copied_shard
+    stop(first, signal.SIGTERM)
+    stop(primary, signal.SIGTERM)
+    primary.args += ["--consistency-voters", "0"]
+    start_again(primary)
+    wait_for(lambda: call(primary, "GET", "after the copy") == b"1")
+    assert "without its voter file" not in primary.log()
