@@ -380,8 +380,11 @@ def test_a_repeated_switch_reports_a_target_that_has_crashed_before_its_snapshot
         tripwire.before_next_pause = write_after_the_first_snapshot
         assert "still saving" in run("switch", tripwire.proxy(old), new)
     crash_and_restart(new)
-    assert call(new, "DBSIZE") == 10 and call(new, "CONFIG", "SET", "rdb-key-save-delay", 0) == "OK"
-    assert "precedes the switch" in run("switch", old, new, status=1)
+    assert call(new, "DBSIZE") == 10 and call(new, "CONFIG", "SET", "rdb-key-save-delay", 0) == call(new, "CONFIG", "REWRITE") == "OK"
+    for command in ("switch", "sync", "cancel"):
+        assert "precedes the switch" in run(command, old, new, status=1)
+    new.restart()
+    assert "possibly before it had saved" in run("switch", old, new)
     assert call(old, "CONFIG", "SET", "min-replicas-to-write", 0) == "OK"
     run("switch", old, new, "--replace")
     assert call(new, "DBSIZE") == 20

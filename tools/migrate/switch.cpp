@@ -417,25 +417,8 @@ class Switch {
     bool needs_source_as_replica_ = false;  // for the target's min-replicas-to-write
 };
 
-// The target's history leaves the source's before its end, and not through a promotion by the running process.
-Result<bool> has_restarted_from_before_switch(Migration& migration) {
-    const client::InfoFields& source = migration.source.first().info;
-    Shard& target = migration.target.first();
-    if (target.info.text("master_replid2") != source.text("master_replid")) return false;
-    if (integer_field(target.info, "second_repl_offset") > integer_field(source, "master_repl_offset")) return false;
-    KEEL_TRY(const bool was_promoted, has_run_replicaof(target.node));
-    if (was_promoted || integer_field(target.info, "rdb_last_load_keys_loaded") == 0) return false;
-    return relies_on_snapshots(target.node);
-}
-
 // The target may be that of a rehearsal, so the source is not made its replica.
 Status check_unattached_target(Migration& migration) {
-    KEEL_TRY(const bool is_outdated, has_restarted_from_before_switch(migration));
-    if (is_outdated)
-        return Error{fmt::format(
-            "the target has restarted from a snapshot that precedes the switch, so do not make the source "
-            "its replica. keel-migrate verify shows what it lacks. {}. Then repeat the command with --replace",
-            kManualRemedy)};
     if (!save_switched_data(migration.target).value_or(false))
         print_warning("keep the source's data until the target has saved a snapshot");
     if (migration.target.kind() != Deployment::Kind::single) return {};
@@ -453,6 +436,7 @@ Status confirm_finished(const Options& options, Migration& migration) {
         const bool is_replica = is_replica_of(migration.source, migration.target);
         if (!is_replica && source_keys > 0 && target_keys == 0)
             return Error{fmt::format("the source has been switched, but this target is empty. {}", kManualRemedy)};
+        KEEL_TRY(migration.check_target_kept_switched_data());
         KEEL_TRY(Fence fence, Fence::connect(migration.source));
         KEEL_TRY(fence.dismiss_clients());
         KEEL_TRY(is_replica ? fence.lift() : check_unattached_target(migration));
@@ -479,6 +463,7 @@ Status check_unreleased(const Options& options) {
     KEEL_TRY(disconnect_other_runs(target));
     KEEL_TRY(Migration migration, Migration::inspect(options));
     const std::optional<Method> method = migration.current_method();
+    KEEL_TRY(method ? Status{} : migration.check_target_kept_switched_data());
     if (!method)
         return Error{"the switch is finished. To move back, run sync and switch with SOURCE and TARGET exchanged"};
     KEEL_TRY(check_same_target(migration));

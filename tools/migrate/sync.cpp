@@ -63,6 +63,7 @@ class SyncRun {
 
     Result<ExitStatus> begin() {
         KEEL_TRY(Migration migration, Migration::open(options_));
+        KEEL_TRY(migration.is_finished() ? migration.check_target_kept_switched_data() : Status{});
         if (migration.is_finished())
             return Error{
                 "the source has been switched, so its data is outdated. To move back, exchange SOURCE and TARGET"};
