@@ -140,9 +140,9 @@ void ThisNode::poll_silence(std::int64_t now) {
     if (!is_silent_) return;
     Node& self = nodes_.self();
     const DataState data = host_.data();
-    // The offset of such data proves nothing, but only the voters of its former group take precedence over it.
+    // Only the voters of its former group take precedence over such data, which may have been restored on purpose.
     const bool has_unverified_data = !data.is_empty && has_lost_voter_file(self, data);
-    const std::uint64_t offset = has_lost_history_ || has_unverified_data ? 0 : data.offset;
+    const std::uint64_t offset = has_lost_history_ ? 0 : data.offset;
     const bool is_early = now - silent_since_us_ < kStartDelayUs;  // it could not serve yet anyway
     bool is_behind = false;
     bool awaits_replica = false;

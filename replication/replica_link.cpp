@@ -79,6 +79,17 @@ Bytes began_empty_id(Bytes line) {
     return at == Bytes::npos ? Bytes{} : line.substr(at + kWord.size(), kIdBytes);
 }
 
+// A cluster primary says "unlisted-offset:<offset>" if it started without a voter list. One that has dissolved its
+// group on purpose is not behind its replicas.
+bool is_restored_from_before(Bytes greeting, const std::optional<Position>& own) {
+    constexpr Bytes kWord = "unlisted-offset:";
+    const std::size_t at = greeting.find(kWord);
+    if (at == Bytes::npos || !own) return false;
+    greeting.remove_prefix(at + kWord.size());
+    const auto offset = parse_integer(take_first_word(greeting));
+    return offset && std::cmp_less(*offset, own->offset);
+}
+
 }  // namespace
 
 Bytes role_state(ReplicaLink::State state) {
@@ -100,16 +111,18 @@ Bytes role_state(ReplicaLink::State state) {
 
 void ReplicaLink::follow(const Address& primary, bool takes_over) {
     const bool loads = state_ == State::loading;
+    // Disabling voters starts a new handshake, which must not end the wait of invariant 3.
+    const bool keeps_data = is_enabled_ && keeps_since_us_ != 0 && primary == primary_;
     stop();
     primary_ = primary;
     takeover_.is_asked = takes_over;
     takeover_.is_unanswered = false;
     takeover_.refusal.clear();
     is_enabled_ = true;
-    has_primary_data_ = false;
+    has_primary_data_ = has_primary_data_ && keeps_data;
     was_up_ = false;
     is_load_inherited_ = loads;
-    keeps_since_us_ = 0;
+    if (!keeps_data) keeps_since_us_ = 0;
     full_failures_ = rejections_ = 0;
     wants_snapshot_ = false;
     backoff_until_us_ = 0;
@@ -360,7 +373,9 @@ void ReplicaLink::on_line(Bytes line) {
     const bool is_peer = ping_error_.empty() && greeting_.empty() && denial_.empty();
     const bool may_keep_data = has_primary_data_ && settings_.replication.keep_data_s > 0 && owner_.has_data();
     const bool is_strict = ping_error_.empty() && settings_.replication.keep_data_s >= kStrictKeepDataS;
-    is_primary_older_ = greeting_.contains("began-without-voter-file");
+    // A server whose own voter file was deleted takes part in the restore.
+    const bool lacks_voter_file = std::ranges::contains(owner_.abilities(), Bytes{"promised:0"});
+    is_primary_older_ = !lacks_voter_file && is_restored_from_before(greeting_, owner_.position());
     if (!(is_peer || is_strict) || !may_keep_data || settings_.cluster_enabled) return on_handshake_done();
     std::string request;
     append_request(request, {"INFO"});
@@ -455,8 +470,9 @@ bool ReplicaLink::keeps_old_data() {
     const Bytes leaves = owner_.abilities().empty() ? Bytes{} : Bytes{"CONFIG SET consistency-voters 0 and "};
     last_error_ = fmt::format(
         "the primary restarted {}. This replica keeps its data for another {} s (`replica-keep-data-time`): "
-        "send it {}REPLICAOF NO ONE to promote it with that data",
-        is_emptied ? "without data" : "from older data", (left_us + kSecond - 1) / kSecond, leaves);
+        "send it {}{} to promote it with that data",
+        is_emptied ? "without data" : "from older data", (left_us + kSecond - 1) / kSecond, leaves,
+        settings_.cluster_enabled ? "CLUSTER FAILOVER TAKEOVER" : "REPLICAOF NO ONE");
     if (begins)
         log_warning("Postponing synchronization with the primary {}:{}: {}", primary_.host, primary_.port, last_error_);
     host_.disconnect();

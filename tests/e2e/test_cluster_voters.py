@@ -186,3 +186,33 @@ def test_a_primary_that_restarts_with_voters_disabled_does_not_wait_for_them(cop
     start_again(primary)
     wait_for(lambda: call(primary, "GET", "after the copy") == b"1")
     assert "without its voter file" not in primary.log()
+
+
+def test_a_lone_voter_keeps_its_data_while_it_is_promoted_as_its_log_advises(copied_shard, tmp_path):
+    primary, survivor, lost = copied_shard
+    wait_for(lambda: call(survivor, "DBSIZE") == call(primary, "DBSIZE"))
+    stop(lost)
+    stop(survivor, signal.SIGTERM)
+    restore(primary, tmp_path)
+    start_again(primary)
+    wait_for(lambda: call(primary, "EXISTS", "after the copy") == 0, 60)
+    start_again(survivor)
+    survivor.wait_log("CONFIG SET consistency-voters 0 and CLUSTER FAILOVER TAKEOVER", 30)
+    assert call(survivor, "CONFIG", "SET", "consistency-voters", 0) == "OK"
+    wait_for(lambda: "send it CLUSTER FAILOVER TAKEOVER" in replication(survivor).get("master_link_error", ""))
+    order(survivor, "FAILOVER", "TAKEOVER")
+    wait_for(lambda: call(survivor, "GET", "after the copy") == b"1")
+
+
+def test_voters_that_have_missed_the_end_of_their_group_follow_the_restarted_primary(copied_shard):
+    primary, *replicas = copied_shard
+    for node in replicas:
+        stop(node, signal.SIGTERM)
+    assert call(primary, "CONFIG", "SET", "consistency-voters", 0) == "OK"  # not saved, so the restart enables voters
+    wait_for(lambda: call(primary, "SET", "later", 1) == "OK")
+    stop(primary, signal.SIGTERM)
+    for node in copied_shard:
+        start_again(node)
+    ready(copied_shard)
+    assert replication(primary)["role"] == "master"
+    wait_for(lambda: call(primary, "GET", "later") == b"1")
