@@ -184,18 +184,17 @@ Status Migration::check_target_kept_switched_data() {
     if (fence_stage != FenceStage::committed || is_replica_of(source, target)) return {};
     const client::InfoFields& from = source.first().info;
     Shard& to = target.first();
-    KEEL_TRY(const bool was_by_scan, is_committed_to_other(source, target.endpoint().name()));
     KEEL_TRY(const bool was_promoted, has_run_replicaof(to.node));
     KEEL_TRY(const bool needs_snapshots, relies_on_snapshots(to.node));
-    if (was_by_scan || was_promoted || !needs_snapshots || to.info.text("rdb_last_load_keys_loaded") == "0") return {};
+    if (was_promoted || !needs_snapshots || to.info.text("rdb_last_load_keys_loaded") == "0") return {};
     const std::string advice =
         "Run keel-migrate verify before you make the source a replica or move back, which discards its data. If the "
         "target lacks writes, and no client has written to it, set min-replicas-to-write of the source to its last six "
         "digits, and repeat switch with --replace. If clients have written, copy the missing keys yourself";
     if (to.info.text("master_replid2") == from.text("master_replid") &&
         integer_field(to.info, "second_repl_offset") <= integer_field(from, "master_repl_offset"))
-        return Error{"the target has restarted from a snapshot that precedes the switch. " + advice};
-    print_warning("the target has restarted since the switch, possibly before it had saved. " + advice);
+        return Error{"the target seems to have restarted from a snapshot that precedes the switch. " + advice};
+    print_warning("the target has restarted, possibly before it had saved the switched data. " + advice);
     return {};
 }
 
