@@ -254,7 +254,7 @@ std::string Node::greeting(Replica& replica) {
     // A voter in a cluster would leave its group for this primary, whose directory may have been restored.
     const bool began_without_list = voters_.active() && !voters_.has_list() && voters_.acks().last_led_epoch() == 0;
     if (began_without_list && !is_replica_ && settings_.cluster_enabled)
-        out += fmt::format("unlisted-offset:{} ", history_.offset());
+        out += fmt::format("unlisted-start:{},{} ", history_.first(), history_.id());
     if (link_.was_up() && std::erase(redirected_, replica.node) > 0 && !voters_.has_list())
         out += fmt::format("moved:{},{} ", redirect_target_.port, redirect_target_.host);
     if (!replica.greeted_author) replica.greeted_author = author_word(link_.author());

@@ -79,15 +79,15 @@ Bytes began_empty_id(Bytes line) {
     return at == Bytes::npos ? Bytes{} : line.substr(at + kWord.size(), kIdBytes);
 }
 
-// A cluster primary says "unlisted-offset:<offset>" if it started without a voter list. One that has dissolved its
-// group on purpose is not behind its replicas.
+// A cluster primary says "unlisted-start:<offset>,<id>" if it started without a voter list: its history has had that ID
+// since that offset. One that had dissolved its group on purpose did not start behind its replicas.
 bool is_restored_from_before(Bytes greeting, const std::optional<Position>& own) {
-    constexpr Bytes kWord = "unlisted-offset:";
+    constexpr Bytes kWord = "unlisted-start:";
     const std::size_t at = greeting.find(kWord);
     if (at == Bytes::npos || !own) return false;
     greeting.remove_prefix(at + kWord.size());
-    const auto offset = parse_integer(take_first_word(greeting));
-    return offset && std::cmp_less(*offset, own->offset);
+    const auto offset = parse_integer(take_word(greeting, ','));
+    return offset && std::cmp_less(*offset, own->offset) && take_first_word(greeting) != own->id;
 }
 
 }  // namespace

@@ -138,7 +138,7 @@ def test_voters_that_start_after_a_restored_primary_keep_their_data(copied_shard
         stop(node, signal.SIGTERM)
     restore(primary, tmp_path)
     start_again(primary)
-    wait_for(lambda: call(primary, "EXISTS", "after the copy") == 0, 60)
+    wait_for(lambda: call(primary, "SET", "overtakes their offset", "x" * 100_000) == "OK", 60)
     for node in replicas:
         start_again(node)
     assert_voters_take_over(replicas)
@@ -216,3 +216,16 @@ def test_voters_that_have_missed_the_end_of_their_group_follow_the_restarted_pri
     ready(copied_shard)
     assert replication(primary)["role"] == "master"
     wait_for(lambda: call(primary, "GET", "later") == b"1")
+
+
+def test_a_replica_that_does_not_vote_reconnects_to_a_primary_whose_group_is_forming(start):
+    primary, replica = nodes = cluster(start, 1, 1, config={"appendonly": "yes"})
+    stop(primary, signal.SIGTERM)
+    primary.args += ["--consistency-voters", "3"]
+    start_again(primary)
+    for _ in range(2):
+        fill(nodes)
+        wait_for(lambda: replication(replica)["master_repl_offset"] == replication(primary)["master_repl_offset"], 30)
+        assert call(primary, "CLIENT", "KILL", "TYPE", "replica") == 1
+    wait_for(lambda: replication(primary)["connected_slaves"] == "1")
+    assert "from older data" not in replica.log()
