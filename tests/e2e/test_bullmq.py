@@ -39,10 +39,10 @@ async function main() {
   const flow = new FlowProducer({ connection });
   const tree = await flow.add({ name: "parent", queueName: "work", data: { number: 0 },
     children: [{ name: "child", queueName: "work", data: { number: 0 } }, { name: "child", queueName: "work", data: { number: 0 } }] });
-  await tree.job.waitUntilFinished(events, 10000);
+  await tree.job.waitUntilFinished(events);
   const values = Object.values(await tree.job.getChildrenValues());
   const one = await queue.add("one", { number: 21 });
-  const answer = await one.waitUntilFinished(events, 10000);
+  const answer = await one.waitUntilFinished(events);
   const counts = await queue.getJobCounts("completed", "failed", "active", "waiting", "delayed");
   await worker.close();
   const children = values.length;
