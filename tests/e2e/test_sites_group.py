@@ -314,10 +314,11 @@ def test_the_output_limit_of_clients_does_not_end_a_link(start):
 
 
 def test_site_wait_does_not_confirm_a_write_that_a_join_has_discarded(start):
-    eu, us = form_group(start)
-    eu.run("SITE FORGET us")
+    eu, us = group = form_group(start)
     with us.server.client() as writer:
-        assert writer("SET", "s:k", 1) == "OK"
+        with group.partitioned():  # a site that has learned of its removal refuses writes
+            eu.run("SITE FORGET us")
+            assert writer("SET", "s:k", 1) == "OK"
         us.run("SITE JOIN eu DISCARD")
         assert code(writer("SITE", "WAIT", 1, WAIT_MS)) == "ERR"
         assert writer("SET", "s:k", 2) == "OK" and writer("SITE", "WAIT", 1, WAIT_MS) == 1
