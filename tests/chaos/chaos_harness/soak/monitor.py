@@ -66,9 +66,12 @@ class Monitor:
         self._thread.start()
 
     def sample(self) -> None:
+        keys = []
         for node in self._nodes:
             with contextlib.suppress(CommandFailed, OSError):  # it is killed or paused
-                self._sample_server(node)
+                keys.append(self._sample_server(node))
+        if len(keys) == len(self._nodes):  # the keys of one server depend on the slots that it has at the time
+            self._record("cluster", {"keys": sum(keys)})
         for name, process in self._tools.items():
             with contextlib.suppress(OSError):  # check_health() reports an exit
                 self._record(name, _process_usage(process.pid))
@@ -113,7 +116,8 @@ class Monitor:
             self.sample()
             time.sleep(SAMPLE_SECONDS)
 
-    def _sample_server(self, node: Node) -> None:
+    def _sample_server(self, node: Node) -> int:
+        """Returns its number of keys."""
         info = _numbers(node.call_on_new_connection(2, "INFO", "server", "memory", "persistence", "stats", "tier", "stores", "namespaces"))
         self._counters |= collections.Counter({name: info[name] for name in COUNTERS + ERROR_COUNTERS})
 
@@ -123,7 +127,8 @@ class Monitor:
         overhead = info["used_memory"] - total(".bytes") - info["mem_total_replication_buffers"]
         pid = info["process_id"]
         self._record(f"keel-server {node}", _process_usage(pid) | _disk_usage(self._cluster.directory_of(node), pid)
-                     | {"overhead MB": overhead / MB, "keys": total(".keys")})
+                     | {"overhead MB": overhead / MB})
+        return total(".keys")
 
     def _record(self, process: str, usage: dict[str, float]) -> None:
         with self._lock, (self._cluster.logs / "samples.csv").open("a") as file:
