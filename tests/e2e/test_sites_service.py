@@ -194,6 +194,7 @@ def test_a_returning_site_is_not_ready_until_it_has_caught_up(start, serves_stal
     group.converge()
     us.kill(signal.SIGTERM)
     eu.c.pipeline([*(["SET", "s:%d" % i, os.urandom(50_000)] for i in range(60)), ["DEL", "s:session"]])
+    assert eu("WAITAOF", 1, 0, 0) == [1, 0]  # a site announces only writes that are on its disk
     proxy, = us.proxies[eu]
     proxy.pause_after(1 << 20)
     us.restart()
