@@ -18,6 +18,8 @@ make_clean_root() {   # CODENAME DIRECTORY
     [ -n "$mirror" ] || skip "apt has no source for $(own_codename)"
     debootstrap --variant=minbase "$1" "$2" "$mirror" >"$2.log" || { tail "$2.log"; exit 1; }
     cp /etc/hosts "$2/etc/hosts"
+    # A machine whose mirror is a snapshot accepts expired lists, and its roots use the same mirror.
+    apt-config dump Acquire::Check-Valid-Until >"$2/etc/apt/apt.conf.d/mirror"
     if [ -n "$kept" ]; then mkdir -p "$KEEL_CLEAN_ROOTS" && cp -a "$2" "$kept"; fi
 }
 
