@@ -11,7 +11,7 @@ import pytest
 import clusters
 import keel
 from keel import keel_only, wait_for
-from migrate_tool import CLAIM, PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, run, start_server
+from migrate_tool import CLAIM, COMMIT, PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, run, start_server
 from proxy import Proxy
 
 pytestmark = keel_only
@@ -396,3 +396,64 @@ def test_a_slow_snapshot_of_the_target_outlasts_the_idle_timeout_of_the_source(s
     add_keys(old, "key", 10)
     run("switch", old, new, "--method", "scan")
     assert call(new, "DBSIZE") == 10
+
+
+def crash_before_the_last_snapshot(old, new, *options):
+    """The target has 10 of 20 keys when it is back."""
+    add_keys(old, "early", 10)
+    with Tripwire() as tripwire:
+        tripwire.before_next_pause = lambda: add_keys(old, "late", 10)
+        with tripwire.holding([COMMIT, b"BGSAVE"], "switch", tripwire.proxy(old), tripwire.proxy(new), *options) as tool:
+            crash_and_restart(new)
+        assert tool.wait() == 1 and "may have crashed" in tool.output() and "Direct all clients" not in tool.output()
+    assert call(new, "EXISTS", "early:0", "late:0") == 1
+
+
+@both_methods
+def test_a_switch_fails_if_the_target_crashes_before_its_snapshot(start, method):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel", SNAPSHOTS)
+    crash_before_the_last_snapshot(old, new, "--method", method)
+    assert not accepts_writes(old) and "--replace" in run("switch", old, new, status=1)
+    if method == "replication":
+        assert call(old, "CONFIG", "SET", "min-replicas-to-write", 0) == "OK"
+    run("switch", old, new, "--replace")
+    assert call(new, "DBSIZE") == 20
+
+
+def test_a_restart_of_a_released_target_does_not_hide_the_writes_of_its_clients(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel", SNAPSHOTS)
+    crash_before_the_last_snapshot(old, new, "--method", "scan")
+    add_keys(new, "mine", 10)
+    new.restart()
+    assert "unknown whether clients have written" in run("switch", old, new, status=1)
+    assert "clients may already write" in run("cancel", old, new, status=1)
+    assert call(new, "GET", "mine:1") == b"1" and not accepts_writes(old)
+
+
+def test_a_target_that_was_released_without_a_fence_keeps_the_writes_of_its_clients(start):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel", SNAPSHOTS)
+    add_keys(old, "early", 10)
+    command = ["switch", "--writers-stopped", "--method", "scan", old]
+    with Tripwire() as tripwire:
+        with tripwire.holding([b"DEL\r\n$18\r\n" + CLAIM, b"BGSAVE"], *command, tripwire.proxy(new)) as tool:
+            crash_and_restart(new)
+        assert tool.wait() == 1
+    add_keys(new, "mine", 10)
+    new.restart()
+    assert "unknown whether clients have written" in run(*command, new, status=1) and call(new, "GET", "mine:1") == b"1"
+
+
+@pytest.mark.parametrize("has_restarted", [False, True])
+def test_another_address_of_the_source_does_not_make_a_switch_look_finished(start, has_restarted):
+    old, new = start_server(start, "redis-7.0"), start_server(start, "keel")
+    add_keys(old, "key", 10)
+    with Tripwire() as tripwire:
+        with tripwire.holding([COMMIT], "switch", tripwire.proxy(old), new, "--method", "scan") as tool:
+            tool.wait(signal.SIGKILL)
+        wait_for(lambda: int(call(old, "CONFIG", "GET", "min-replicas-to-write")[1]) > 1_000_000)
+        if has_restarted:
+            old.restart()
+            for command in "switch", "cancel":
+                assert "unfinished copy of" in run(command, old, new, status=1)
+        assert "Switched." in run("switch", tripwire.proxy(old) if has_restarted else old, new)
+    assert call(new, "EXISTS", CLAIM) == 0 and call(new, "DBSIZE") == 10

@@ -38,6 +38,10 @@ LAST_PHASES = {
 RELEASE_BY_SCAN = [COMMIT, b"\r\nDEL\r\n"]
 
 
+def is_committed(source):
+    return int(call(source, "CONFIG", "GET", "min-replicas-to-write")[1]) >= 2_000_000
+
+
 class Move:
     """One direction. The tool reaches both servers through the tripwire."""
 
@@ -45,6 +49,7 @@ class Move:
         self.choice = ["--method", method] if forces_method else []
         self.tripwire, self.source, self.target, self.method = tripwire, source, target, method
         self.sides = [tripwire.proxy(source), tripwire.proxy(target)]
+        self.consent = []
 
     def strike(self, tool, victim):
         print("killing the", victim)
@@ -76,11 +81,14 @@ class Move:
     def interrupt_switch(self, phase, victim):
         print("in the phase", phase)
         patterns = RELEASE_BY_SCAN if (phase, self.method) == ("release", "scan") else {**BEFORE_THE_COMMIT, **LAST_PHASES}[phase]
-        with self.tripwire.holding(patterns, "switch", *self.sides, *self.choice) as tool:
+        with self.tripwire.holding(patterns, "switch", *self.sides, *self.choice, *self.consent) as tool:
             self.strike(tool, victim)
         tool.wait()
         print(tool.output())
         assert not (self.is_released() and accepts_writes(self.source)), "two primaries"
+        if self.method == "scan" and victim == "target" and not self.is_released() and is_committed(self.source):
+            assert "repeat switch with --replace" in run("switch", *self.sides, *self.choice, status=1)
+            self.consent = ["--replace"]
 
     def switch(self, writer, faults):
         for phase, victim in faults:
@@ -90,7 +98,7 @@ class Move:
             if phase in BEFORE_THE_COMMIT and not self.is_released():
                 run("cancel", *self.sides)
                 writer.wait_for_writes(5)
-        run("switch", *self.sides, *self.choice)
+        run("switch", *self.sides, *self.choice, *self.consent)
         assert self.is_released() and accepts_writes(self.target) and not accepts_writes(self.source)
 
     def wait_for_link(self):

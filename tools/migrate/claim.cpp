@@ -65,7 +65,7 @@ Result<std::optional<Claim>> read_claim(Deployment& target) {
     KEEL_TRY(const ReplyValue fields, call_on_claim(target, {"HGETALL"}));
     if (client::field(fields, "source").text.empty()) return std::optional<Claim>{};
     const auto text = [&](Bytes name) { return client::field(fields, name).text; };
-    return std::optional{Claim{text("source"), text("switch"), text("run") == run_name(),
+    return std::optional{Claim{text("source"), text("switch"), text("run") == run_name(), text("fence") == "none",
                                text("notifications") == "enabled",
                                Baseline{text("source-ids"), text("client-writes")}}};
 }
@@ -75,7 +75,9 @@ Status write_claim(Deployment& target, const Endpoint& source, const Baseline& b
                                      "client-writes", baseline.client_writes});
 }
 
-Status record_new_switch(Deployment& target) { return set_claim_fields(target, {"switch", run_name()}); }
+Status record_new_switch(Deployment& target, bool has_fence) {
+    return set_claim_fields(target, {"switch", run_name(), "fence", has_fence ? "used" : "none"});
+}
 
 Status record_baseline(Deployment& target, const Baseline& baseline) {
     return set_claim_fields(target, {"source-ids", baseline.source_ids, "client-writes", baseline.client_writes});

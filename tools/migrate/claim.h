@@ -27,6 +27,7 @@ struct Claim {
     std::string source;     // Endpoint::name()
     std::string switch_id;  // of the latest switch, or empty
     bool is_own = false;
+    bool has_unfenced_switch = false;        // that switch had --writers-stopped
     bool has_enabled_notifications = false;  // on the source, which had none
     Baseline baseline;
 };
@@ -34,7 +35,7 @@ struct Claim {
 [[nodiscard]] Result<std::optional<Claim>> read_claim(Deployment& target);
 [[nodiscard]] Status write_claim(Deployment& target, const Endpoint& source, const Baseline& baseline);
 // Sets the target apart from all other copies of the source, also from its own earlier clones.
-[[nodiscard]] Status record_new_switch(Deployment& target);
+[[nodiscard]] Status record_new_switch(Deployment& target, bool has_fence);
 [[nodiscard]] Status record_baseline(Deployment& target, const Baseline& baseline);
 [[nodiscard]] Status record_notifications(Deployment& target, bool are_enabled);
 [[nodiscard]] Status delete_claim(Deployment& target);

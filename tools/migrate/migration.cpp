@@ -43,12 +43,15 @@ Result<Migration> read_migration(const Options& options, bool names_connections)
     return migration;
 }
 
-// The URL of an earlier run may have named another node.
+// The URL of an earlier run may have named another node, or the same one in another way.
 bool names_source(const Claim& claim, Deployment& source) {
     const auto is_named = [&](const client::Address& address) { return address.text() == claim.source; };
-    return claim.source == source.endpoint().name() || std::ranges::any_of(source.shards(), [&](const Shard& shard) {
-               return is_named(shard.node.address()) || std::ranges::any_of(shard.replicas, is_named);
-           });
+    const auto is_known = [&](const Shard& shard) {
+        const std::string run_id = shard.info.text("run_id");
+        return (!run_id.empty() && claim.baseline.source_ids.contains(run_id)) || is_named(shard.node.address()) ||
+               std::ranges::any_of(shard.replicas, is_named);
+    };
+    return claim.source == source.endpoint().name() || std::ranges::any_of(source.shards(), is_known);
 }
 
 Status check_primary(Deployment& deployment) {
@@ -174,7 +177,7 @@ std::string Migration::target_id() {
 }
 
 bool Migration::is_finished() {
-    if (current_method() || target.first().info.text("role") != "master") return false;
+    if (claim || target.first().info.text("role") != "master") return false;
     return fence_stage == FenceStage::committed || is_replica_of(source, target);
 }
 
@@ -217,6 +220,10 @@ Result<Method> Migration::plan(const Options& options) {
         return method;
     }
     const bool is_guarded = current_method().has_value() && !options.replace;
+    // A crash of the target can bring back the claim of a finished switch.
+    if (is_guarded && (fence_stage == FenceStage::committed || claim->has_unfenced_switch)) {
+        KEEL_TRY(check_unused_since(target, claim->baseline));
+    }
     KEEL_TRY(baseline,
              is_guarded ? check_target_is_only_a_copy(source, target, claim->baseline) : read_baseline(source, target));
     return method;

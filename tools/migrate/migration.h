@@ -5,6 +5,7 @@
 //     the target                  the source's fence    the migration
 //     is a replica of the source  any                   is under way, by replication
 //     has the source's claim      any                   is under way, by scan
+//     has another claim           any                   has not begun
 //     is any other primary        open or raised        has not begun
 //     is any other primary        committed             is finished, as it is if the source is the target's replica
 #pragma once

@@ -164,6 +164,22 @@ Result<bool> can_follow_target(Migration& migration) {
     return obstacle.empty() && (target_persists || !source_persists);
 }
 
+// Returns false after a warning. Fails if the target may have crashed, because it then lacks the source's last writes.
+Result<bool> save_or_warn(Deployment& target) {
+    const Result<bool> saved = save_switched_data(target);
+    if (!saved && is_temporary(saved.error()))
+        return Error{
+            fmt::format("{}. The target may have crashed before it had saved the source's last writes. "
+                        "Keep clients away from it, and repeat switch when it is back",
+                        saved.error().text())};
+    if (!saved.value_or(false))
+        print_warning(
+            fmt::format("{}. Keep the source's data until the target has saved a snapshot. If the target "
+                        "restarts before that, repeat switch",
+                        saved ? "the target is still saving" : saved.error().text()));
+    return saved.value_or(false);
+}
+
 class Switch {
   public:
     Switch(const Options& options, Migration& migration, Method method)
@@ -182,7 +198,7 @@ class Switch {
         if (const Status released = commit_and_release(); !released)
             return Error{fmt::format("{}. {}", released.error().text(), kUnfinished)};
         const std::int64_t paused_ms = steady_ms() - start_ms;
-        retire_source();
+        KEEL_TRY(retire_source());
         if (fence_) print_result(fmt::format("Writes were paused for {} ms.", paused_ms));
         print_result(fmt::format("Switched. Direct all clients to {}.", options_.target.name()));
         return {};
@@ -226,7 +242,9 @@ class Switch {
     }
 
     Status prepare_by_scan() {
-        KEEL_TRY(migration_.fence_stage == FenceStage::committed ? Status{} : record_new_switch(migration_.target));
+        KEEL_TRY(migration_.fence_stage == FenceStage::committed
+                     ? Status{}
+                     : record_new_switch(migration_.target, fence_.has_value()));
         KEEL_TRY(migration_.restore_notifications());
         KEEL_TRY(const PassResult pass, tracker_.prepare());
         print_result(fmt::format("Compared {}, and corrected {}.", counted(pass.keys, "key"), pass.corrected));
@@ -342,30 +360,23 @@ class Switch {
                         is_lifted ? "Nothing was switched, and the source accepts writes again" : kUnfinished)};
     }
 
-    // The switch has succeeded, so failures are only warnings.
-    void retire_source() {
+    // The switch has succeeded, so failures of the source are only warnings.
+    Status retire_source() {
         const auto succeeds = [](const Status& status) {
             if (!status) print_warning(status.error().text());
             return status.has_value();
         };
-        const auto is_saved = [&] {
-            const Result<bool> saved = save_switched_data(migration_.target);
-            if (!saved || !*saved)
-                print_warning(fmt::format("{}. Keep the source's data until the target has saved a snapshot",
-                                          saved ? "the target is still saving" : saved.error().text()));
-            return saved.value_or(false);
-        };
+        if (fence_) succeeds(fence_->dismiss_clients());
+        KEEL_TRY(const bool is_saved, save_or_warn(migration_.target));
         if (!fence_) {
-            is_saved();
-            return print_warning("the source still accepts writes, which would be lost. Shut it down");
+            print_warning("the source still accepts writes, which would be lost. Shut it down");
+            return {};
         }
-        succeeds(fence_->dismiss_clients());
-        const bool is_replica = is_saved() && source_can_follow_ && succeeds(attach_source());
-        if (is_replica && succeeds(fence_->lift())) {
-            if (succeeds(check_source_follows())) print_result("The source is now a replica of the target.");
-            return;
-        }
-        print_result("The source keeps its data, and refuses writes with NOREPLICAS.");
+        if (!(is_saved && source_can_follow_ && succeeds(attach_source()) && succeeds(fence_->lift())))
+            print_result("The source keeps its data, and refuses writes with NOREPLICAS.");
+        else if (succeeds(check_source_follows()))
+            print_result("The source is now a replica of the target.");
+        return {};
     }
 
     // The tool's own connection was closed with those of the clients, some of which may have returned since.
@@ -419,8 +430,7 @@ class Switch {
 
 // The target may be that of a rehearsal, so the source is not made its replica.
 Status check_unattached_target(Migration& migration) {
-    if (!save_switched_data(migration.target).value_or(false))
-        print_warning("keep the source's data until the target has saved a snapshot");
+    KEEL_TRY(save_or_warn(migration.target));
     if (migration.target.kind() != Deployment::Kind::single) return {};
     const Status is_writable = check_enough_replicas(migration.target.first().node, /*source_will_follow=*/false);
     if (is_writable) return {};
@@ -450,6 +460,9 @@ Status confirm_finished(const Options& options, Migration& migration) {
 
 // The target of a rehearsal is still a copy, although clients may write to another one.
 Status check_same_target(Migration& migration) {
+    if (migration.fence_stage == FenceStage::committed && migration.claim && !migration.current_method())
+        return Error{fmt::format("the target is an unfinished copy of {}. If that is this source, name it in that way",
+                                 migration.claim->source)};
     KEEL_TRY(const bool is_other, is_committed_to_other(migration.source, migration.target_id()));
     if (!is_other) return {};
     return Error{
@@ -463,13 +476,14 @@ Status check_unreleased(const Options& options) {
     KEEL_TRY(disconnect_other_runs(target));
     KEEL_TRY(Migration migration, Migration::inspect(options));
     const std::optional<Method> method = migration.current_method();
-    KEEL_TRY(method ? Status{} : migration.check_target_kept_switched_data());
-    if (!method)
+    if (!method && !migration.claim) {
+        KEEL_TRY(migration.check_target_kept_switched_data());
         return Error{"the switch is finished. To move back, run sync and switch with SOURCE and TARGET exchanged"};
+    }
     KEEL_TRY(check_same_target(migration));
     // A crash of the target can bring back the claim of a finished switch.
     const Status is_unused =
-        method == Method::scan ? check_no_client_writes(migration.target, migration.claim->baseline) : Status{};
+        method == Method::scan ? check_unused_since(migration.target, migration.claim->baseline) : Status{};
     return is_unused ? Status{} : Error{"clients may already write to the target"};
 }
 

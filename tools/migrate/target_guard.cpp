@@ -128,6 +128,19 @@ Status check_no_client_writes(Deployment& target, const Baseline& before) {
     return compare_client_writes(target, before, now);
 }
 
+Status check_unused_since(Deployment& target, const Baseline& before) {
+    KEEL_TRY(check_no_client_writes(target, before));
+    for (const Shard& shard : target.shards()) {
+        if (before.client_writes.contains(shard.info.text("run_id"))) continue;
+        return Error{fmt::format(
+            "{} has restarted or taken over since the last switch, so it is unknown whether clients have written to "
+            "it. keel-migrate verify lists the differences. If no client has written, repeat switch with --replace. "
+            "Otherwise, delete the target's key {}, and copy the missing keys yourself",
+            shard.node.name(), kClaimKey)};
+    }
+    return {};
+}
+
 Result<Baseline> check_target_is_only_a_copy(Deployment& source, Deployment& target, const Baseline& before) {
     KEEL_TRY(Baseline now, read_baseline(source, target));
     KEEL_TRY(compare_client_writes(target, before, now));

@@ -17,8 +17,10 @@ namespace keel::migrate {
 
 // Fails if clients have written to the target since `before`.
 [[nodiscard]] Status check_no_client_writes(Deployment& target, const Baseline& before);
-// Also fails if a primary of the source is new since `before`, and lacks most of the keys that the target has of it.
-// Returns the baseline that it has checked.
+// For a target that a switch may have released. Also fails if a restart or a failover may have hidden such writes.
+[[nodiscard]] Status check_unused_since(Deployment& target, const Baseline& before);
+// Fails like check_no_client_writes(), and if a primary of the source is new since `before`, and lacks most of the keys
+// that the target has of it. Returns the baseline that it has checked.
 [[nodiscard]] Result<Baseline> check_target_is_only_a_copy(Deployment& source, Deployment& target,
                                                            const Baseline& before);
 
