@@ -454,7 +454,9 @@ bool ReplicaLink::keeps_old_data() {
     const bool is_same = (position && position->id == began_empty_) || last_primary_replid_ == began_empty_ ||
                          owner_.descends_from(began_empty_);
     const bool is_emptied = !began_empty_.empty() && !is_same;
-    if (!has_primary_data_ || !(is_emptied || is_primary_older_) || !owner_.has_data()) return false;
+    // The newer writes may have deleted the last key, which its group has acknowledged.
+    const bool has_state = owner_.has_data() || (!is_emptied && host_.is_in_formed_group());
+    if (!has_primary_data_ || !(is_emptied || is_primary_older_) || !has_state) return false;
     const std::int64_t now_us = clock_.steady_us();
     const std::int64_t time_us = settings_.replication.keep_data_s * kSecond;
     const bool begins = keeps_since_us_ == 0;

@@ -284,13 +284,15 @@ void ClusterNode::replicate_from(const cluster::Node& primary) {
     const repl::Address address{primary.at.ip, port};
     deps_.replicator.set_cluster_primary(&address);
     Replication& settings = deps_.config.edit(deps_.settings.replication);
-    const bool is_same =
-        primary_id_ == primary.id && settings.primary_host == primary.at.ip && settings.primary_port == port;
+    const bool is_same_node = primary_id_ == primary.id;
+    const bool is_same = is_same_node && settings.primary_host == primary.at.ip && settings.primary_port == port;
     primary_id_ = primary.id;
     settings.primary_host = primary.at.ip;
     settings.primary_port = port;
     if (!has_begun_ || (is_same && deps_.replicator.follows())) return;  // at startup the replicator reads the settings
     deps_.replicator.follow(primary.at.ip, port);
+    // A primary with a new address may have been restored on another machine, without its newest data.
+    if (is_same_node && !is_same) deps_.replicator.node().link().note_data_from_primary();
 }
 
 void ClusterNode::resync_with(const cluster::Node& primary) {

@@ -132,16 +132,33 @@ def test_voters_replace_a_primary_that_was_restored_without_its_voter_file(copie
     assert call(primary, "DBSIZE") == call(replicas[0], "DBSIZE")
 
 
-def test_voters_that_start_after_a_restored_primary_keep_their_data(copied_shard, tmp_path):
+@pytest.mark.parametrize("has_moved", [False, True])
+def test_voters_that_start_after_a_restored_primary_keep_their_data(start, copied_shard, tmp_path, has_moved):
     primary, *replicas = copied_shard
     for node in replicas:
         stop(node, signal.SIGTERM)
     restore(primary, tmp_path)
-    start_again(primary)
+    primary = start_node(start, config={**VOTERS, "dir": tmp_path}, ready="loading") if has_moved else start_again(primary)
     wait_for(lambda: call(primary, "SET", "overtakes their offset", "x" * 100_000) == "OK", 60)
     for node in replicas:
         start_again(node)
     assert_voters_take_over(replicas)
+
+
+def test_a_restored_primary_does_not_undo_the_deletion_of_all_keys(copied_shard, tmp_path):
+    primary, *replicas = copied_shard
+    assert call(primary, "CONSISTENCY", "STRONG", "FLUSHALL") == "OK"
+    wait_for(lambda: all(call(node, "DBSIZE") == 0 for node in replicas))
+    for node in replicas:
+        stop(node, signal.SIGTERM)
+    restore(primary, tmp_path)
+    start_again(primary)
+    wait_for(lambda: call(primary, "EXISTS", "after the copy") == 0, 60)
+    assert call(primary, "DBSIZE") > 0
+    for node in replicas:
+        start_again(node)
+    wait_for(lambda: replication(primary)["role"] == "slave", 40, 0.1, "a new primary")
+    wait_for(lambda: all(call(node, "DBSIZE") == 0 for node in copied_shard), 30)
 
 
 def test_voters_replace_a_primary_that_was_restored_from_before_their_group(start, tmp_path):
