@@ -135,6 +135,10 @@ def accepts_writes(server):
     return call(server, "DEL", "no such key") == 0
 
 
+def is_committed(source):
+    return int(call(source, "CONFIG", "GET", "min-replicas-to-write")[1]) >= 2_000_000
+
+
 def crash_and_restart(server):
     server.kill(signal.SIGKILL)
     server.wait_exit()

@@ -578,7 +578,13 @@ def test_a_replica_that_lags_is_not_promoted(old, new):
 
 
 def test_the_way_back_by_replication_needs_no_full_resynchronization(old, new):
+    run("sync", old, new, "--once")
     for source, target in (old, new), (new, old):
+        # A PING that the source sends just as the target is promoted causes a full resync, as after REPLICAOF NO ONE.
+        offset = source.info("replication")["master_repl_offset"]
+        assert call(source, "CONFIG", "SET", "repl-ping-replica-period", 1) == "OK"
+        wait_for(lambda: source.info("replication")["master_repl_offset"] != offset, what="the PING that is due")
+        assert call(source, "CONFIG", "SET", "repl-ping-replica-period", 3600) == "OK"
         assert "now a replica" in run("switch", source, target)
         wait_for(lambda: source.info("replication")["master_link_status"] == "up")
     assert [server.info("stats")["sync_full"] for server in (old, new)] == ["1", "0"]

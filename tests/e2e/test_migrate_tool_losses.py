@@ -11,7 +11,8 @@ import pytest
 import clusters
 import keel
 from keel import keel_only, wait_for
-from migrate_tool import CLAIM, COMMIT, PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, run, start_server
+from migrate_tool import (CLAIM, COMMIT, PAUSE, Running, Tripwire, accepts_writes, call, contents, crash_and_restart, is_committed, run,
+                          start_server)
 from proxy import Proxy
 
 pytestmark = keel_only
@@ -384,7 +385,7 @@ def test_a_repeated_switch_reports_a_target_that_has_crashed_before_its_snapshot
     for command in ("switch", "sync", "cancel"):
         assert "precedes the switch" in run(command, old, new, status=1)
     new.restart()
-    assert "possibly before it had saved" in run("switch", old, new)
+    assert "possibly before it had saved" in run("switch", old, new, status=1)
     assert call(old, "CONFIG", "SET", "min-replicas-to-write", 0) == "OK"
     run("switch", old, new, "--replace")
     assert call(new, "DBSIZE") == 20
@@ -420,6 +421,34 @@ def test_a_switch_fails_if_the_target_crashes_before_its_snapshot(start, method)
     assert call(new, "DBSIZE") == 20
 
 
+@pytest.mark.parametrize("victim", [0, 1])
+def test_a_repeated_switch_reports_any_shard_that_has_crashed_before_its_snapshot(start, victim):
+    old, nodes = start_server(start, "redis-7.0"), clusters.cluster(start, 2, config=SNAPSHOTS)
+    add_keys(old, "early", 20)
+    with Tripwire() as tripwire:
+        tripwire.before_next_pause = lambda: add_keys(old, "late", 20)
+        with tripwire.holding([COMMIT, b"UNPAUSE"], "switch", tripwire.proxy(old), nodes[0]) as tool:
+            restart_node(nodes[victim])
+        assert tool.wait() == 1
+    assert sum(call(node, "DBSIZE") for node in nodes) < 40
+    assert "keel-migrate verify" in run("switch", old, nodes[0], status=1)
+
+
+def test_a_failover_and_its_reversal_do_not_hide_the_writes_of_clients(start):
+    old, nodes = start_server(start, "redis-7.0"), clusters.cluster(start, 1, 1)
+    add_keys(old, "early", 10)
+    with Tripwire() as tripwire:
+        with tripwire.holding([COMMIT], "switch", tripwire.proxy(old), nodes[0]) as tool:
+            tool.wait(signal.SIGKILL)
+        wait_for(lambda: is_committed(old))
+    for node in reversed(nodes):
+        wait_for(lambda: node.info("replication").get("master_link_status") == "up", 30)
+        clusters.order(node, "FAILOVER")
+        wait_for(lambda: node.info("replication")["role"] == "master", 30)
+        wait_for(lambda: call(node, "SET", "mine", 1) == "OK")
+    assert "unknown whether clients have written" in run("switch", old, nodes[0], status=1) and call(nodes[0], "GET", "mine") == b"1"
+
+
 def test_a_restart_of_a_released_target_does_not_hide_the_writes_of_its_clients(start):
     old, new = start_server(start, "redis-7.0"), start_server(start, "keel", SNAPSHOTS)
     crash_before_the_last_snapshot(old, new, "--method", "scan")
@@ -450,7 +479,7 @@ def test_another_address_of_the_source_does_not_make_a_switch_look_finished(star
     with Tripwire() as tripwire:
         with tripwire.holding([COMMIT], "switch", tripwire.proxy(old), new, "--method", "scan") as tool:
             tool.wait(signal.SIGKILL)
-        wait_for(lambda: int(call(old, "CONFIG", "GET", "min-replicas-to-write")[1]) > 1_000_000)
+        wait_for(lambda: is_committed(old))
         if has_restarted:
             old.restart()
             for command in "switch", "cancel":

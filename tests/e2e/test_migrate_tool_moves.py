@@ -16,7 +16,7 @@ import keel
 import value_types
 from keel import Error, keel_only, wait_for
 from migrate_tool import (CLAIM, COMMIT, DURABLE, NO_PSYNC, PAUSE, RAISE, Running, Tripwire, Writer, accepts_writes, call, contents,
-                          crash_and_restart, fill_all_types, run, start_server)
+                          crash_and_restart, fill_all_types, is_committed, run, start_server)
 
 pytestmark = keel_only
 seeds = pytest.mark.parametrize("seed", range(keel.SEED, keel.SEED + int(os.environ.get("KEEL_ROUNDS", 1))))
@@ -36,10 +36,6 @@ LAST_PHASES = {
     "retire": [COMMIT, b"UNPAUSE"],
 }
 RELEASE_BY_SCAN = [COMMIT, b"\r\nDEL\r\n"]
-
-
-def is_committed(source):
-    return int(call(source, "CONFIG", "GET", "min-replicas-to-write")[1]) >= 2_000_000
 
 
 class Move:
@@ -87,7 +83,7 @@ class Move:
         print(tool.output())
         assert not (self.is_released() and accepts_writes(self.source)), "two primaries"
         if self.method == "scan" and victim == "target" and not self.is_released() and is_committed(self.source):
-            assert "repeat switch with --replace" in run("switch", *self.sides, *self.choice, status=1)
+            assert "repeat the command with --replace" in run("switch", *self.sides, *self.choice, status=1)
             self.consent = ["--replace"]
 
     def switch(self, writer, faults):

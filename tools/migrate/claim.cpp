@@ -72,7 +72,7 @@ Result<std::optional<Claim>> read_claim(Deployment& target) {
 
 Status write_claim(Deployment& target, const Endpoint& source, const Baseline& baseline) {
     return set_claim_fields(target, {"source", source.name(), "run", run_name(), "source-ids", baseline.source_ids,
-                                     "client-writes", baseline.client_writes});
+                                     "client-writes", baseline.client_writes, "fence", ""});
 }
 
 Status record_new_switch(Deployment& target, bool has_fence) {

@@ -27,7 +27,7 @@ struct Claim {
     std::string source;     // Endpoint::name()
     std::string switch_id;  // of the latest switch, or empty
     bool is_own = false;
-    bool has_unfenced_switch = false;        // that switch had --writers-stopped
+    bool has_unfenced_switch = false;        // the latest run was a switch with --writers-stopped
     bool has_enabled_notifications = false;  // on the source, which had none
     Baseline baseline;
 };

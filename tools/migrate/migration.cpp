@@ -181,23 +181,27 @@ bool Migration::is_finished() {
     return fence_stage == FenceStage::committed || is_replica_of(source, target);
 }
 
-// By scan, such a snapshot has the claim, so the switch is not finished. Replication IDs are evidence only until the next
-// restart of either side, or until Redis frees its backlog.
+// By scan, only the snapshot of one shard has the claim, which would make the switch unfinished. Replication IDs are
+// evidence only until the next restart of either side, or until Redis frees its backlog.
 Status Migration::check_target_kept_switched_data() {
     if (fence_stage != FenceStage::committed || is_replica_of(source, target)) return {};
     const client::InfoFields& from = source.first().info;
-    Shard& to = target.first();
-    KEEL_TRY(const bool was_promoted, has_run_replicaof(to.node));
-    KEEL_TRY(const bool needs_snapshots, relies_on_snapshots(to.node));
-    if (was_promoted || !needs_snapshots || to.info.text("rdb_last_load_keys_loaded") == "0") return {};
-    const std::string advice =
-        "Run keel-migrate verify before you make the source a replica or move back, which discards its data. If the "
-        "target lacks writes, and no client has written to it, set min-replicas-to-write of the source to its last six "
-        "digits, and repeat switch with --replace. If clients have written, copy the missing keys yourself";
-    if (to.info.text("master_replid2") == from.text("master_replid") &&
-        integer_field(to.info, "second_repl_offset") <= integer_field(from, "master_repl_offset"))
-        return Error{"the target seems to have restarted from a snapshot that precedes the switch. " + advice};
-    print_warning("the target has restarted, possibly before it had saved the switched data. " + advice);
+    for (Shard& to : target.shards()) {
+        KEEL_TRY(const bool was_promoted, has_run_replicaof(to.node));
+        KEEL_TRY(const bool needs_snapshots, relies_on_snapshots(to.node));
+        if (was_promoted || !needs_snapshots || to.info.text("rdb_last_load_keys_loaded") == "0") continue;
+        const bool is_behind =
+            to.info.text("master_replid2") == from.text("master_replid") &&
+            integer_field(to.info, "second_repl_offset") <= integer_field(from, "master_repl_offset");
+        return Error{fmt::format(
+            "the source has been switched, but {} {}. Run keel-migrate verify before you direct clients to it, make "
+            "the source a replica or move back. If the target lacks writes, and no client has written to it, set "
+            "min-replicas-to-write of the source to its last six digits, and repeat switch with --replace. If clients "
+            "have written, copy the missing keys yourself",
+            to.node.name(),
+            is_behind ? "seems to have restarted from a snapshot that precedes the switch"
+                      : "has restarted, possibly before it had saved the switched data")};
+    }
     return {};
 }
 

@@ -34,7 +34,7 @@ struct Migration {
     // replication, because the source must then reach the target at that address.
     [[nodiscard]] std::string target_id();
     [[nodiscard]] bool is_finished();
-    // After a switch. Fails if the target has restarted from a snapshot that precedes it, and warns if that is possible.
+    // After a switch. Fails if a primary of the target may have restarted from a snapshot that precedes it.
     [[nodiscard]] Status check_target_kept_switched_data();
     [[nodiscard]] bool is_fenced() const { return fence_stage.value_or(FenceStage::open) != FenceStage::open; }
 

@@ -446,9 +446,9 @@ Status confirm_finished(const Options& options, Migration& migration) {
         const bool is_replica = is_replica_of(migration.source, migration.target);
         if (!is_replica && source_keys > 0 && target_keys == 0)
             return Error{fmt::format("the source has been switched, but this target is empty. {}", kManualRemedy)};
-        KEEL_TRY(migration.check_target_kept_switched_data());
         KEEL_TRY(Fence fence, Fence::connect(migration.source));
         KEEL_TRY(fence.dismiss_clients());
+        KEEL_TRY(migration.check_target_kept_switched_data());
         KEEL_TRY(is_replica ? fence.lift() : check_unattached_target(migration));
     }
     print_result(
@@ -477,8 +477,9 @@ Status check_unreleased(const Options& options) {
     KEEL_TRY(Migration migration, Migration::inspect(options));
     const std::optional<Method> method = migration.current_method();
     if (!method && !migration.claim) {
-        KEEL_TRY(migration.check_target_kept_switched_data());
-        return Error{"the switch is finished. To move back, run sync and switch with SOURCE and TARGET exchanged"};
+        const Status kept = migration.check_target_kept_switched_data();
+        return Error{fmt::format("{}. To move back, run sync and switch with SOURCE and TARGET exchanged",
+                                 kept ? "the switch is finished" : kept.error().text())};
     }
     KEEL_TRY(check_same_target(migration));
     // A crash of the target can bring back the claim of a finished switch.

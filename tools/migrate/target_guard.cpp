@@ -130,13 +130,14 @@ Status check_no_client_writes(Deployment& target, const Baseline& before) {
 
 Status check_unused_since(Deployment& target, const Baseline& before) {
     KEEL_TRY(check_no_client_writes(target, before));
-    for (const Shard& shard : target.shards()) {
-        if (before.client_writes.contains(shard.info.text("run_id"))) continue;
+    const client::InfoFields earlier{before.client_writes, " ", '='};
+    for (std::size_t shard = 0; shard < target.shards().size(); ++shard) {
+        if (earlier.values.contains(term_of(target, shard))) continue;
         return Error{fmt::format(
-            "{} has restarted or taken over since the last switch, so it is unknown whether clients have written to "
-            "it. keel-migrate verify lists the differences. If no client has written, repeat switch with --replace. "
-            "Otherwise, delete the target's key {}, and copy the missing keys yourself",
-            shard.node.name(), kClaimKey)};
+            "{} has had a restart, a failover or a slot migration since the last switch, so it is unknown whether "
+            "clients have written to it. keel-migrate verify lists the differences. If no client has written, repeat "
+            "the command with --replace. Otherwise, delete the target's key {}, and copy the missing keys yourself",
+            target.shards()[shard].node.name(), kClaimKey)};
     }
     return {};
 }
