@@ -290,9 +290,11 @@ void ClusterNode::replicate_from(const cluster::Node& primary) {
     settings.primary_host = primary.at.ip;
     settings.primary_port = port;
     if (!has_begun_ || (is_same && deps_.replicator.follows())) return;  // at startup the replicator reads the settings
+    // A primary with a new address may have been restored on another machine, without its newest data. The keys of
+    // another shard are not worth keeping.
+    const bool may_keep_data = is_same_node && !is_same && (rules_.offset() > 0 || data().is_empty);
     deps_.replicator.follow(primary.at.ip, port);
-    // A primary with a new address may have been restored on another machine, without its newest data.
-    if (is_same_node && !is_same) deps_.replicator.node().link().note_data_from_primary();
+    if (may_keep_data) deps_.replicator.node().link().note_data_from_primary();
 }
 
 void ClusterNode::resync_with(const cluster::Node& primary) {

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Only a replica with its shard's data is elected, and a promoted node is a primary like any other."""
 import pathlib
+import shutil
 
 import pytest
 
-from clusters import (SLOTS, agreed, ask, cluster, id_of, join, order, primary_of, slot_of, start_again, start_node, stop,
+from clusters import (SLOTS, agreed, ask, cluster, fill, id_of, join, order, primary_of, slot_of, start_again, start_node, stop,
                       view)
 from group import call
 from keel import keel_only, plain_only, stopped, wait_for
@@ -168,3 +169,16 @@ def test_a_replica_that_changed_its_shard_while_loading_is_not_elected_after_a_r
     late_offset, good_offset = (int(node.info("replication")["master_repl_offset"]) for node in (late, good))
     assert late_offset > good_offset
     assert keys_after_failover(target, [good, late]) == KEYS
+
+
+def test_a_replica_does_not_keep_another_shards_keys_for_a_primary_that_has_moved(start, tmp_path):
+    first, second, replica = nodes = cluster(start, 2, 1, config={"save": '""', "replica-keep-data-time": 3600})
+    fill(nodes)
+    wait_for(lambda: call(replica, "DBSIZE") == call(first, "DBSIZE") > 0)
+    second_id = id_of(second)
+    stop(second)
+    order(replica, "REPLICATE", second_id)
+    shutil.copy(second.file("nodes.conf"), tmp_path)
+    moved = start_node(start, config={"dir": tmp_path}, ready="loading")
+    wait_for(lambda: replica.info("replication")["master_link_status"] == "up", 60)
+    assert replica.info("replication")["master_port"] == str(moved.port) and call(replica, "DBSIZE") == 0
