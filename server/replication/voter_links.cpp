@@ -17,6 +17,16 @@
 
 namespace keel {
 
+namespace {
+
+// An outdated DNS record can lead to another server, which would answer for as long as the connection lasts.
+bool may_be_misdirected(const repl::Address& peer, Bytes answer, std::int64_t asked_us) {
+    const bool is_name = !peer.host.contains(':') && peer.host.find_first_not_of("0123456789.") != std::string::npos;
+    return is_name && repl::PeerState::parse(answer, asked_us).announced != peer;
+}
+
+}  // namespace
+
 VoterLinks::VoterLinks(Dialer& dialer, const Replication& settings) : dialer_(dialer), settings_(settings) {}
 
 VoterLinks::~VoterLinks() = default;
@@ -64,6 +74,7 @@ void VoterLinks::send(Connection& connection, const repl::Address& address, Byte
 
 void VoterLinks::read_answers(repl::VoterGroup& group, repl::GroupSearch& search, OlderVoters& older) {
     using repl::wire::LineRole;
+    constexpr std::int64_t kMaxUnconfirmedAgeUs = 15'000'000;
     std::vector<std::pair<std::string, repl::VoterAnswer>> answers;  // an answer may lead to new questions
     std::vector<std::pair<repl::Address, std::string>> peer_answers;
     for (auto& [id, connection] : connections_) {
@@ -75,7 +86,10 @@ void VoterLinks::read_answers(repl::VoterGroup& group, repl::GroupSearch& search
             connection.link->consume(end + 2);
             if (connection.is_peer && (connection.skipped == 0 || line.starts_with("-WRONGPASS"))) {
                 connection.unanswered = std::max(connection.unanswered - 1, 0);
-                if (line.starts_with('-')) connection.link.reset();
+                const bool is_old = connection.asked_us - connection.opened_us >= kMaxUnconfirmedAgeUs;
+                if (line.starts_with('-') ||
+                    (is_old && may_be_misdirected(connection.address, line, connection.asked_us)))
+                    connection.link.reset();
                 peer_answers.emplace_back(connection.address, line);
             } else if (connection.skipped > 0) {
                 --connection.skipped;

@@ -10,8 +10,8 @@ import threading
 class Proxy:
     """While `flowing` is clear, it forwards nothing. After disconnect(), it closes every connection until reconnect()."""
 
-    def __init__(self, port):
-        self.listener = socket.create_server(("127.0.0.1", 0))
+    def __init__(self, port, address=("127.0.0.1", 0)):
+        self.listener = socket.create_server(address)
         self.port = self.listener.getsockname()[1]
         self.flowing = threading.Event()
         self.flowing.set()

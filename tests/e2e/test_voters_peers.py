@@ -15,6 +15,7 @@ from keel import BINARY, free_port, info_of, keel_only, plain_only, stopped, wai
 from levels import call, code, voter_group
 from metrics_port import get, problems
 from peer_groups import crash, empty_directory, fail_over, peer_group, peer_list, primary_of, start_peer, state
+from proxy import Proxy
 from surroundings import Hosts
 
 pytestmark = [keel_only, plain_only]
@@ -71,6 +72,21 @@ def test_the_voter_list_has_the_listed_host_names(start):
     servers = peer_group(start, host="keel.test", surroundings=[Hosts("127.0.0.1 keel.test")])
     expected = sorted("keel.test:%d" % server.port for server in servers)
     wait_for(lambda: listed_voters(servers[2]) == expected, 20)
+
+
+def test_a_group_forms_once_an_outdated_dns_record_has_been_corrected(start):
+    ports = [free_port() for _ in range(3)]
+    config = {"consistency-peers": " ".join("%s.test:%d" % pair for pair in zip("abc", ports))}
+    correct = "127.0.0.1 a.test b.test c.test"
+    others = [start_peer(start, port, ports, config, surroundings=[Hosts(correct)]) for port in ports[1:]]
+    outdated = Hosts("127.0.0.1 a.test c.test", "127.0.0.2 b.test")
+    with contextlib.closing(Proxy(ports[2], ("127.0.0.2", ports[1]))):  # the third server has the former address of the second
+        first = start_peer(start, ports[0], ports, config, surroundings=[outdated])
+        first.wait_log("is the same server as an earlier entry", 20)
+        with open(outdated.file, "r+") as file:
+            file.write(correct.ljust(len(" ".join(outdated.lines))))
+        wait_for(lambda: state(first) == "ready", 60, 0.1, "the group")
+        assert primary_of([first, *others]) is first
 
 
 def test_a_frozen_primary_is_replaced_without_further_settings(start):
