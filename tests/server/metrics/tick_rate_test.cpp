@@ -20,7 +20,7 @@ TEST_CASE("tick rate: a preemption before any reading does not change the result
     CHECK(readings > 100);
 }
 
-TEST_CASE("tick rate: a counter that stands still has none") {
+TEST_CASE("tick rate: a counter that does not advance gives no result") {
     std::uint64_t now_ns = 0;
     CHECK_FALSE(measure_tick_scale([] { return std::uint64_t{7}; }, [&] { return now_ns += 1000; }));
 }
