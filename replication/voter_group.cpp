@@ -378,6 +378,7 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     const Voter* const successor = voter == transfer_.successor ? record_.voters.find(voter) : nullptr;
     if (successor != nullptr && has_code(answer, AnswerCode::ready)) {
         transfer_.successor.clear();
+        transfer_.has_begun = true;
         return send(Kind::transfer, acks_.epoch(), *successor);
     }
     const auto* const failure = std::get_if<DiskFailure>(&answer);

@@ -506,8 +506,12 @@ void SimServer::hand_over() {
 }
 
 void SimServer::tell_replicas(Bytes command) {
+    if (!is_stream_frozen()) append_record(command);
+}
+
+void SimServer::append_record(Bytes record) {
     hand_over();
-    node_->append(command);
+    node_->append(record);
     group_.note_state(number_);
 }
 
