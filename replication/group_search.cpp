@@ -86,9 +86,11 @@ void GroupSearch::on_answer(const Address& peer, Bytes line) {
     // The voter list may be older than the setting, as after all addresses have changed.
     const Voter* const voter = state.id == voters.record().id ? nullptr : voters.record().voters.find(state.id);
     const bool is_listed = std::ranges::contains(table().entries(), peer, &PeerTable::Entry::address);
-    if (voter != nullptr && is_listed && !state.is_copy && voter->address != peer && node_.follows() &&
-        !node_.link().up())
-        voters.note_address(state.id, peer);
+    if (voter != nullptr && !state.is_copy && node_.follows() && !node_.link().up()) {
+        if (is_listed && voter->address != peer) voters.note_address(state.id, peer);
+        if (std::ranges::contains(host_.shard_replicas(), peer))
+            voters.note_address(state.id, state.announced.value_or(peer));
+    }
     voters.peers().on_answer(peer, std::move(state));
     find_own_entry();
     act();
@@ -108,6 +110,7 @@ void GroupSearch::tick() {
     if (const std::optional<Address> suspect = node_.voters().peers().take_suspect())
         host_.ask_peer(*suspect, format_peer_question(clock_.steady_us()));
     if (node_.link().up() || node_.voters().leading_epoch() != 0) node_.voters().peers().note_joined();
+    ask_shard_replicas();
     const bool has_questions = !table().entries().empty() || table().former() != nullptr;
     if (!node_.voters().active() || !(has_questions || table().is_taken_for_copy())) return;
     ask_peers();
@@ -136,6 +139,15 @@ void GroupSearch::ask_peers() {
     if (former != nullptr && !std::ranges::contains(table().entries(), former->address, &PeerTable::Entry::address))
         ask(*former);
     std::ranges::for_each(table().entries(), ask);
+}
+
+// The cluster bus has the current addresses of the nodes, but does not say which voter each of them is.
+void GroupSearch::ask_shard_replicas() {
+    constexpr std::int64_t kPeriodUs = 1'000'000;
+    const std::int64_t now_us = clock_.steady_us();
+    if (!node_.voters().election().active() || now_us - asked_shard_us_ < kPeriodUs) return;
+    asked_shard_us_ = now_us;
+    for (const Address& replica : host_.shard_replicas()) host_.ask_peer(replica, format_peer_question(now_us));
 }
 
 template <typename Test>

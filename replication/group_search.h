@@ -9,6 +9,9 @@
 // The founder is the first listed peer whose data includes that of all others. If there is none, the operator chooses one
 // with REPLICAOF NO ONE.
 //
+// A voter without a primary also learns the new addresses of other voters from its peers, or in cluster mode from the
+// replicas of its shard.
+//
 // Invariants:
 //   1. A peer that does not answer never counts as searching, so a server that returns empty founds no second group.
 //   2. A founder accepts no writes until all peers are its replicas. So answers that were outdated lose no write.
@@ -22,6 +25,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "replication/node.h"
 
@@ -44,6 +48,8 @@ class GroupSearch {
         virtual void found_group() = 0;
         [[nodiscard]] virtual bool holds_data() const = 0;
         [[nodiscard]] virtual std::int32_t listening_port() const = 0;
+        // Cluster mode: the other replicas of this node's primary.
+        [[nodiscard]] virtual std::vector<Address> shard_replicas() const { return {}; }
     };
 
     GroupSearch(Host& host, Node& node, const SettingsView& settings, const Clock& clock, const VoterRules& rules)
@@ -81,6 +87,7 @@ class GroupSearch {
     // The founder's entry, or why there is none.
     [[nodiscard]] Result<Address> find_founder() const;
     void ask_peers();
+    void ask_shard_replicas();
     void act();
     void act_as_primary();
     void join(const Address& primary);
@@ -91,6 +98,7 @@ class GroupSearch {
     const Clock& clock_;
     const VoterRules& rules_;
     std::int64_t asked_us_ = 0;
+    std::int64_t asked_shard_us_ = 0;
     std::int64_t logged_us_ = 0;
     std::string logged_;
     Address joined_;

@@ -31,6 +31,26 @@
 
 namespace keel {
 
+namespace {
+
+std::optional<repl::Address> replication_address(const cluster::Node& node, bool uses_tls) {
+    const std::int32_t port = uses_tls ? node.at.tls_port : node.at.port;
+    if (node.at.ip.empty() || port == 0) return std::nullopt;
+    return repl::Address{node.at.ip, port};
+}
+
+std::vector<repl::Address> sibling_addresses(const cluster::Node& self, bool uses_tls) {
+    std::vector<repl::Address> addresses;
+    if (self.primary == nullptr) return addresses;
+    for (const cluster::Node* const replica : self.primary->replicas) {
+        if (replica == &self) continue;
+        if (auto address = replication_address(*replica, uses_tls)) addresses.push_back(std::move(*address));
+    }
+    return addresses;
+}
+
+}  // namespace
+
 ClusterNode::ClusterNode(const ClusterDependencies& deps)
     : deps_(deps),
       links_(deps, *this),
@@ -40,14 +60,18 @@ ClusterNode::ClusterNode(const ClusterDependencies& deps)
       foreign_(deps, rules_),
       orders_(deps, rules_),
       transfers_(deps, rules_) {
-    deps.replicator.set_cluster_checks(
-        [this] { return rules_.nodes().self().id; }, [this] { return rules_.is_primary_verified(); },
-        [this] {
-            const repl::VoterList& voters = deps_.replicator.node().voters().record().voters;
-            // A single voter has no successor to elect.
-            return voters.all.size() == 1 || cluster::can_elect_successor(rules_.nodes(), voters.majority());
-        },
-        [this] { return static_cast<bool>(file_.last()); });
+    const auto is_failover_possible = [this] {
+        const repl::VoterList& voters = deps_.replicator.node().voters().record().voters;
+        // A single voter has no successor to elect.
+        return voters.all.size() == 1 || cluster::can_elect_successor(rules_.nodes(), voters.majority());
+    };
+    deps.replicator.set_cluster_view({
+        .node_id = [this] { return rules_.nodes().self().id; },
+        .is_primary_reachable = [this] { return rules_.is_primary_verified(); },
+        .is_failover_possible = is_failover_possible,
+        .can_vote = [this] { return static_cast<bool>(file_.last()); },
+        .shard_replicas = [this] { return sibling_addresses(rules_.nodes().self(), deps_.settings.tls.replication); },
+    });
     deps.replicator.set_shutdown_failover_handler([this](Bytes primary_id, Bytes replica_id) {
         // A partial resync can deliver the request of an earlier primary.
         if (primary_id == primary_id_) handle_shutdown_failover(replica_id);
@@ -278,11 +302,10 @@ cluster::DataState ClusterNode::data() const {
 }
 
 void ClusterNode::replicate_from(const cluster::Node& primary) {
-    const bool tls = deps_.settings.tls.replication;
-    const std::int32_t port = tls ? primary.at.tls_port : primary.at.port;
-    if (primary.at.ip.empty() || port == 0) return primary_id_.clear();  // called again when the address is known
-    const repl::Address address{primary.at.ip, port};
-    deps_.replicator.set_cluster_primary(&address);
+    const std::optional<repl::Address> address = replication_address(primary, deps_.settings.tls.replication);
+    if (!address) return primary_id_.clear();  // called again when the address is known
+    const std::int32_t port = address->port;
+    deps_.replicator.set_cluster_primary(&*address);
     Replication& settings = deps_.config.edit(deps_.settings.replication);
     const bool is_same_node = primary_id_ == primary.id;
     const bool is_same = is_same_node && settings.primary_host == primary.at.ip && settings.primary_port == port;

@@ -80,17 +80,11 @@ void Replicator::note_loaded(const aof::StreamPlace& place, int db) {
         history ? repl::Place{std::move(*history), db} : repl::parse_modified(place.history, place.offset, db);
 }
 
-void Replicator::set_cluster_checks(std::function<std::string()> node_id, std::function<bool()> is_reachable,
-                                    std::function<bool()> is_replaceable, std::function<bool()> can_vote) {
-    parts_->get_cluster_node_id = std::move(node_id);
-    parts_->is_primary_reachable = std::move(is_reachable);
-    parts_->is_failover_possible = std::move(is_replaceable);
-    parts_->can_vote_in_cluster = std::move(can_vote);
-}
+void Replicator::set_cluster_view(ClusterView view) { parts_->cluster = std::move(view); }
 
 repl::VoterGroup::ClusterFailover Replicator::Parts::cluster_failover() const {
-    if (!is_failover_possible) return {};
-    return {.timeout_ms = deps.settings.cluster.node_timeout_ms, .is_possible = is_failover_possible()};
+    if (!cluster) return {};
+    return {.timeout_ms = deps.settings.cluster.node_timeout_ms, .is_possible = cluster->is_failover_possible()};
 }
 
 void Replicator::set_cluster_primary(const repl::Address* primary) {
@@ -492,12 +486,12 @@ void Replicator::on_vote_message(Session& session, Bytes question) {
 // ---- The link to the primary
 
 bool Replicator::Parts::may_connect() const {
-    if (!is_primary_reachable) return true;
+    if (!cluster) return true;
     const repl::Address& target = node.link().primary();
     const Replication& settings = deps.settings.replication;
     // Else it is a voter with newer data.
     const bool is_primary = target.host == settings.primary_host && target.port == settings.primary_port;
-    return !is_primary || is_primary_reachable();
+    return !is_primary || cluster->is_primary_reachable();
 }
 
 // ---- Time

@@ -20,6 +20,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "conf/settings/consistency_level.h"
 #include "datatypes/command/release.h"
@@ -45,6 +46,15 @@ class Watermarks;
 class Node;
 }  // namespace repl
 
+// What replication needs to know from the cluster.
+struct ClusterView {
+    std::function<std::string()> node_id;
+    std::function<bool()> is_primary_reachable;  // the replica connects to its primary only while this holds
+    std::function<bool()> is_failover_possible;  // the cluster could elect another primary for this shard now
+    std::function<bool()> can_vote;              // nodes.conf is writable. Otherwise this voter's disk counts as failed
+    std::function<std::vector<repl::Address>()> shard_replicas;  // the other replicas of this node's primary
+};
+
 class Replicator final : public ReplicationHooks {
   public:
     explicit Replicator(const ReplicationDependencies& deps);
@@ -69,11 +79,8 @@ class Replicator final : public ReplicationHooks {
 
     // ---- The start
 
-    // Cluster mode: the replica connects to its primary only while `is_reachable` returns true.
-    // `is_replaceable`: the cluster could elect another primary for this shard now.
-    // `can_vote`: nodes.conf is writable. Otherwise this voter's disk counts as failed.
-    void set_cluster_checks(std::function<std::string()> node_id, std::function<bool()> is_reachable,
-                            std::function<bool()> is_replaceable, std::function<bool()> can_vote);
+    // Only in cluster mode.
+    void set_cluster_view(ClusterView view);
     // Cluster mode: receives the node ids of a primary that shuts down and of the replica that it has chosen.
     void set_shutdown_failover_handler(std::function<void(Bytes primary, Bytes replica)> handler);
     // Cluster mode: the primary of this node's shard. A voter leaves its group if that primary is not in it.

@@ -81,9 +81,7 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
     [[nodiscard]] bool has_data() const override { return full_sync.has_data(); }
     [[nodiscard]] bool has_user_data() const override { return full_sync.has_user_data(); }
     [[nodiscard]] bool may_connect() const override;
-    [[nodiscard]] std::string cluster_node_id() const override {
-        return get_cluster_node_id ? get_cluster_node_id() : "";
-    }
+    [[nodiscard]] std::string cluster_node_id() const override { return cluster ? cluster->node_id() : ""; }
     void on_shutdown_failover(Bytes primary_id, Bytes replica_id) override {
         if (shutdown_failover_handler) shutdown_failover_handler(primary_id, replica_id);
     }
@@ -145,9 +143,7 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
     [[nodiscard]] bool is_disk_writable() const override {
         return deps.append_log.refusal() == nullptr && !deps.snapshots.refuses_writes() && !deps.audit.refuses_writes();
     }
-    [[nodiscard]] bool is_cluster_file_writable() const override {
-        return !can_vote_in_cluster || can_vote_in_cluster();
-    }
+    [[nodiscard]] bool is_cluster_file_writable() const override { return !cluster || cluster->can_vote(); }
     [[nodiscard]] bool is_fsync_pending() const override {
         return deps.append_log.has_all() && deps.append_log.figures().sync_pending;
     }
@@ -161,6 +157,9 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
     void found_group() override { owner.lead(); }
     [[nodiscard]] bool holds_data() const override { return has_user_data(); }
     [[nodiscard]] std::int32_t listening_port() const override;
+    [[nodiscard]] std::vector<repl::Address> shard_replicas() const override {
+        return cluster ? cluster->shard_replicas() : std::vector<repl::Address>{};
+    }
 
     Replicator& owner;
     const ReplicationDependencies& deps;
@@ -176,11 +175,8 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
     VoterIo voters;
     ClientWrites client_writes;
     HeardSentinels sentinels;
-    std::function<bool()> is_primary_reachable;  // empty outside cluster mode
-    std::function<bool()> is_failover_possible;  // likewise
-    std::function<bool()> can_vote_in_cluster;   // likewise
+    std::optional<ClusterView> cluster;
     std::optional<repl::Address> cluster_primary;
-    std::function<std::string()> get_cluster_node_id;
     std::function<void(Bytes, Bytes)> shutdown_failover_handler;
     bool needs_stream = false;
     bool has_begun = false;

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from clusters import Router, agreed, cluster, fill, id_of, missing, order, start_again, start_node, stop, view
-from group import replication
+from group import replication, together
 from keel import keel_only, plain_only, stopped, wait_for
 from levels import call, faulty_fsync
 
@@ -97,6 +97,24 @@ def copy_without_voter_file(node, directory):
 
 def write_after_copy(primary):
     assert call(primary, "CONSISTENCY", "STRONG", "SET", "after the copy", 1) == "OK"
+
+
+def test_voters_that_have_all_moved_replace_a_lost_primary(start, tmp_path):
+    nodes = cluster(start, 2, 4, config=VOTERS)
+    ready(nodes)
+    data = fill(nodes)
+    lost = nodes[0]
+    replicas = [node for node in nodes if replication(node).get("master_port") == str(lost.port)]
+    others = [node for node in nodes if node is not lost and node not in replicas]
+    together(lost, *replicas)
+    for node in replicas:
+        stop(node, signal.SIGTERM)
+    stop(lost)
+    directories = [shutil.copytree(node.dir, tmp_path / str(node.port)) for node in replicas]
+    moved = [start_node(start, config={**VOTERS, "dir": directory}) for directory in directories]
+    wait_for(lambda: any(replication(node)["role"] == "master" for node in moved), 60, 0.1, "a new primary")
+    wait_for(lambda: all(b"cluster_state:ok" in call(node, "CLUSTER", "INFO") for node in others + moved), 30)
+    assert missing(others + moved, data) == []
 
 
 def restore(node, directory):
