@@ -24,6 +24,8 @@ constexpr std::int64_t kLateYieldUs = 5'000'000;
 constexpr std::int64_t kTakeoverUs = 1'000'000;
 // The time that the other voters get to form a majority without an unreachable one.
 constexpr std::int64_t kPostponedVoteUs = 2'000'000;
+// How long the target of a FAILOVER that has a majority waits for the primary's vote.
+constexpr std::int64_t kPrimaryVoteUs = 2'000'000;
 // How long a candidate that has a majority without its source waits for that source to begin a snapshot.
 constexpr std::int64_t kSnapshotWaitUs = 15'000'000;
 
@@ -53,6 +55,14 @@ void Election::begin(Reason reason) {
     log_notice("Starting {} among {} voters", is_candidate() ? "an election" : "a pre-vote",
                owner_.voters().all.size());
     begin_round();
+}
+
+bool Election::accept_handover(const std::string& primary) {
+    // A candidate of an earlier release yields with this request, and sends no probe.
+    const std::optional<std::int64_t> probed_us = std::exchange(probed_us_, std::nullopt);
+    if (probed_us && clock_.steady_us() - *probed_us >= kHandoverTimeoutUs && rules_.expires_handover) return false;
+    old_primary_ = primary;
+    return true;
 }
 
 void Election::learn(const VoterList& voters) {
@@ -133,6 +143,10 @@ void Election::on_answer(const std::string& voter, const VoterAnswer& answer) {
     answered_us_[voter] = clock_.steady_us();
     if (const auto* const synced = std::get_if<SyncedOffsets>(&answer)) return synced_.merge(*synced);
     if (const auto* const granted = std::get_if<VoteGranted>(&answer)) return handle_vote(voter, *granted);
+    if (std::holds_alternative<DiskFailure>(answer) && voter == old_primary_) {
+        old_primary_.clear();
+        return evaluate();
+    }
     if (const auto* const rejected = std::get_if<VoteRejected>(&answer)) {
         handle_rejection(rejected->voted_epoch);
         // Of two candidates that reject each other, the one with the lower id retries first.
@@ -267,7 +281,7 @@ const Voter* Election::find_newest(Filter filter) const {
 
 void Election::count_votes() {
     const std::string& own_id = owner_.own_id();
-    if (!votes_.contains(own_id) || !has_quorum()) return;
+    if (!votes_.contains(own_id) || !has_quorum() || awaits_primary_vote()) return;
     votes_[own_id] = owner_.own_vote();
     const bool has_complete_majority = count_complete({}) >= voters_.majority();
     // That majority has every acknowledged write. What only a crashed voter has would cost a full resync.
@@ -286,6 +300,15 @@ void Election::count_votes() {
     fetched_us_ = fetch_began_us_ = waiting_since_us_ = clock_.steady_us();
     owner_.fetch(source_, votes_.at(source_.id));
     state_ = State::catching_up;
+}
+
+// Invariant 6.
+bool Election::awaits_primary_vote() {
+    if (reason_ != Reason::handover || voters_.find(old_primary_) == nullptr || votes_.contains(old_primary_))
+        return false;
+    const std::int64_t end_us = voted_us_ + kPrimaryVoteUs;
+    deadline_us_ = std::max(deadline_us_, end_us + kTakeoverUs);  // this server could have won in time
+    return clock_.steady_us() < end_us && rules_.awaits_primary_vote;
 }
 
 // Invariant 5. This server would probably evict again as the primary, so it fetches unmodified data only if no other voter

@@ -22,6 +22,8 @@
 //      voters have voted.
 //   5. Data that was modified outside the stream does not win while a voter with unmodified data could catch up, or a
 //      missing voter could bring that one up to date. Diverged data does not win while any vote is missing.
+//   6. The target of a FAILOVER also waits for the primary's vote, and so gets its whole stream. That includes writes that
+//      the primary accepted after it had given up. The wait is short, because the primary may have failed meanwhile.
 //
 // Not here: what a vote means for the voter that casts it (voter_group.h).
 #pragma once
@@ -29,6 +31,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -57,6 +60,8 @@ struct VoterRules {
     bool removes_departed = true;        // a voter that has discarded its id is removed from the list,
     bool checks_departure_epoch = true;  // ... unless it had voted for a successor of this primary
     bool reports_modified = true;        // invariant 5
+    bool awaits_primary_vote = true;     // invariant 6
+    bool expires_handover = true;        // the request of a FAILOVER that has timed out starts no election
     bool waits_for_all_peers = true;     // group_search.h: invariant 1,
     bool founder_refuses_writes = true;  // ... 2
     bool protects_peer_data = true;      // ... and 3
@@ -143,6 +148,9 @@ class Election {
         state_ = State::idle;
         nominated_until_us_ = 0;
     }
+    // FAILOVER: the primary asks whether this server could take over, and then asks it to. False: that came too late.
+    void note_handover_probe() { probed_us_ = clock_.steady_us(); }
+    [[nodiscard]] bool accept_handover(const std::string& primary);
     // Cluster mode: the voters need a new primary, so this replica should start the cluster's election. A nomination
     // expires unless it is repeated.
     void nominate() { nominated_until_us_ = clock_.steady_us() + kNominationUs; }
@@ -181,6 +189,7 @@ class Election {
     void count_votes();
     [[nodiscard]] bool defers_to_unmodified(const Voter* source);
     [[nodiscard]] bool defers_to_majority();
+    [[nodiscard]] bool awaits_primary_vote();
     [[nodiscard]] const Voter* find_substitute(const LogEnd& least) const;
     void yield_to(const Voter& voter, Bytes why);
     void send_heartbeats();
@@ -220,6 +229,10 @@ class Election {
     std::int64_t nominated_until_us_ = 0;
     // Voters from which this server has failed to fetch, and where its own data ended then.
     std::map<std::string, LogEnd> unreached_;
+
+    // During a FAILOVER.
+    std::optional<std::int64_t> probed_us_;
+    std::string old_primary_;  // its voter id; empty: it cannot vote
 
     // While catching up.
     Voter source_;

@@ -215,6 +215,7 @@ void Failover::wait_for_promotion() {
 
 void Failover::fail(Bytes why) {
     log_warning("FAILOVER aborted: {}", why);
+    node_.voters().transfer().successor.clear();
     retry_us_ = clock_.steady_us() + kFailoverRetryUs;
     if (has_demoted_ && node_.follows()) host_.promote();
     end();
@@ -223,7 +224,6 @@ void Failover::fail(Bytes why) {
 void Failover::end() {
     KEEL_CHECK(active());
     state_ = State::none;
-    node_.voters().transfer() = {};
     host_.end_client_move();
     host_.pause_writes(false);
 }

@@ -260,7 +260,8 @@ void VoterGroup::on_request(const std::optional<VoterRequest>& request, Bytes fr
             break;
         case Kind::transfer_probe: return handle_transfer_probe(reply);
         case Kind::transfer:
-            if (!node_.leads() && request->epoch == record_.epoch && host_.is_disk_writable())
+            if (!node_.leads() && request->epoch == record_.epoch && host_.is_disk_writable() &&
+                election_.accept_handover(request->sender.id))
                 node_.campaign_soon(Election::Reason::handover);
             break;
         case Kind::yield:
@@ -302,6 +303,7 @@ bool VoterGroup::handle_yield(const VoterRequest& request) {
 // Rewrites the voter file, as the election will have to.
 void VoterGroup::handle_transfer_probe(const Reply& reply) {
     if (!host_.is_disk_writable()) return reply({DiskFailure{DiskFailure::Cause::data_files}});
+    election_.note_handover_probe();
     probe_reply_ = reply;
     file_.write();
 }
@@ -313,6 +315,8 @@ void VoterGroup::handle_vote_request(const VoterRequest& request, const Address&
     if (is_repeated && (node_.has_primary_link() || !file_.is_saved())) return;  // it has won, or is answered soon
     if (node_.leads()) {
         log_warning("Stepping down: {}:{} is a candidate for epoch {}", candidate.host, candidate.port, request.epoch);
+        // The target of a FAILOVER then does not wait for this vote.
+        if (!disk_.can_lead()) reply({DiskFailure{}});
     }
     election_.cancel();
     timer_.note_candidate();
@@ -378,7 +382,6 @@ void VoterGroup::on_answer(const std::string& voter, const VoterAnswer& answer) 
     const Voter* const successor = voter == transfer_.successor ? record_.voters.find(voter) : nullptr;
     if (successor != nullptr && has_code(answer, AnswerCode::ready)) {
         transfer_.successor.clear();
-        transfer_.has_begun = true;
         return send(Kind::transfer, acks_.epoch(), *successor);
     }
     const auto* const failure = std::get_if<DiskFailure>(&answer);

@@ -144,12 +144,8 @@ class VoterGroup final : private Election::Owner {
     struct Transfer {
         std::string successor;  // the voter that was probed; empty: none, or it was asked to start the election
         std::string refusal;    // why it cannot take over; empty: it has not refused
-        // The successor may win without this server's vote. Any byte that it then lacks would cost this server a full
-        // resync, so the host freezes the stream.
-        bool has_begun = false;
     };
     [[nodiscard]] Transfer& transfer() { return transfer_; }
-    [[nodiscard]] const Transfer& transfer() const { return transfer_; }
     // This primary's disk is full or hung, or `consistency-peers` no longer lists it.
     enum class Cause : std::uint8_t { failed_disk, unlisted };
     // The voter that should take over; null if the cause does not apply, or none could.

@@ -120,7 +120,7 @@ struct KnownPrimary {
     bool operator==(const KnownPrimary&) const = default;
 };
 
-// Refuses a FAILOVER.
+// Refuses a FAILOVER, or tells a candidate that the primary's vote may not come.
 struct DiskFailure {
     enum class Cause : std::uint8_t { data_files, voter_file };
     Cause cause = Cause::data_files;

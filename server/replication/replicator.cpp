@@ -558,8 +558,7 @@ bool replicas_lag(const Replicator& replicator) {
 void Replicator::ask_for_acks() { parts_->tell_replicas(repl::StreamReader::kAckRequest); }
 
 bool Replicator::is_offset_frozen() const {
-    if (!parts_->deps.pause.is_held_for(Pause::Reason::failover)) return false;
-    return parts_->deps.settings.cluster_enabled || parts_->node.voters().transfer().has_begun;
+    return parts_->deps.settings.cluster_enabled && parts_->deps.pause.is_held_for(Pause::Reason::failover);
 }
 
 repl::Watermarks& Replicator::watermarks() const { return parts_->node.consistency().watermarks(); }

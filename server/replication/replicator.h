@@ -155,8 +155,7 @@ class Replicator final : public ReplicationHooks {
     [[nodiscard]] bool has_more() const;
     [[nodiscard]] bool child_running() const;
     void ask_for_acks();
-    // Nothing may enter the stream. During CLUSTER FAILOVER the replica waits for exactly the announced offset, and
-    // during FAILOVER with voters the successor has stopped reading.
+    // During CLUSTER FAILOVER the replica waits for exactly the announced offset, so nothing may enter the stream.
     [[nodiscard]] bool is_offset_frozen() const;
     // Of the backlog and of what waits to be applied: neither causes evictions.
     [[nodiscard]] std::uint64_t memory_bytes() const;

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from group import replication, syncs, together
+from group import replication, together
 from keel import free_port, keel_only, plain_only, stopped, wait_for
 from levels import call, code, faulty_fsync, stalled_fsync
 from resp import Closed
@@ -501,25 +501,6 @@ def test_a_candidate_yields_to_the_voter_that_may_lead(start, candidate):
     stop(primary)
     start_again(primary)
     assert serving(replicas) is replicas[candidate]
-
-
-def test_the_stream_stands_still_while_the_target_of_a_failover_is_elected(start):
-    """The target has left the primary, and may win without its vote. Bytes that only the primary has would cost a full resync."""
-    old, new, _ = servers = group(start, {"repl-ping-replica-period": 1})
-    serving(servers)
-    offsets = set()
-
-    def has_stepped_down():
-        fields = replication(old)
-        if fields["role"] == "master" and fields["connected_slaves"] == "1":
-            offsets.add(fields["master_repl_offset"])
-        return fields["role"] == "slave"
-
-    with faulty_fsync(new, "delay_enter=700ms"):
-        assert call(old, "FAILOVER", "TO", "127.0.0.1", new.port) == "OK"
-        wait_for(has_stepped_down, 30, 0.01)
-    assert ready(servers) is new
-    assert len(offsets) <= 1 and syncs(new)[0] == 0
 
 
 def test_an_election_ends_on_disks_that_are_slower_than_its_timeout(start):

@@ -181,6 +181,8 @@ class Group {
     void play_resync_grace();
     void play_dead_substitute();
     void play_abandoned_election();
+    void play_aborted_failover();
+    void play_expired_handover();
     // membership_scenarios.cpp
     void play_forwarded_address() { play_swapped_addresses(false); }
     void play_relayed_request() { play_swapped_addresses(true); }

@@ -4,6 +4,7 @@
 // groups. What happens in between, and how fast, still follows from the seed.
 #include <algorithm>
 
+#include "replication/voter_wire.h"
 #include "tests/sim/availability.h"
 #include "tests/sim/group.h"
 #include "tests/sim/peer_scenarios.h"
@@ -21,6 +22,8 @@ bool Group::play(const std::string& rule) {
         {"rolling-restart", &Group::play_rolling_restart},
         {"resync-grace", &Group::play_resync_grace},
         {"abandoned-election", &Group::play_abandoned_election},
+        {"primary-vote", &Group::play_aborted_failover},
+        {"expired-handover", &Group::play_expired_handover},
         {"dead-substitute", &Group::play_dead_substitute},
         {"forwarded-address", &Group::play_forwarded_address},
         {"relayed-request", &Group::play_relayed_request},
@@ -209,6 +212,43 @@ void Group::play_rolling_restart() {
     if (!ready() || !write_and_confirm(current_primary())) return;
     server(current_primary()).crash();
     reach("a new primary is elected", [this] { return current_primary() >= 0; });
+}
+
+// A FAILOVER is aborted when its target has left the primary. The primary accepts a write that no other voter receives.
+void Group::play_aborted_failover() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    const std::vector<int> voters = other_voters();
+    SimServer& target = server(voters[0]);
+    stop_spares();
+    use_fast_network();
+    if (!server(0).fail_over(target.address())) return fail("FAILOVER is refused");
+    if (!reach("the target is a candidate", [&] { return target.node().voters().election().is_candidate(); })) return;
+    link_faults_.add(LinkFaults::Kind::outbound_packets, 0, std::uint64_t{1} << voters[1]);
+    static_cast<void>(server(0).failover().abort());
+    const bool is_written = server(0).accepts_writes();
+    if (is_written) server(0).set("late", 1);
+    if (reach("the target is elected", [&] { return target.leads(); }) && is_written && target.value_of("late") != 1)
+        fail("the target of the FAILOVER lacks a write");
+    link_faults_.clear();
+}
+
+// The request to take over arrives after the primary's timeout, as if the target had been stopped.
+void Group::play_expired_handover() {
+    if (!reach("the group is ready", [this] { return is_ready(); })) return;
+    SimServer& target = server(other_voters()[0]);
+    const std::uint64_t epochs = figures_.epochs;
+    const auto ask = [&](repl::VoterRequest::Kind kind) {
+        const repl::VoterRecord& primary = server(0).node().voters().record();
+        const repl::Voter sender{primary.id, address_of(0)};
+        const std::string& addressee = target.node().voters().record().id;
+        target.on_letter(0, false,
+                         repl::wire::format_request({kind, primary.epoch, addressee, sender, primary.voters}));
+    };
+    ask(repl::VoterRequest::Kind::transfer_probe);
+    run_for_ms(repl::kHandoverTimeoutUs / 1000 + 1000);
+    ask(repl::VoterRequest::Kind::transfer);
+    run_for_ms(3000);
+    if (figures_.epochs != epochs) fail("the request has deposed the primary");
 }
 
 // Both replicas need a full resync. The first takes longer than the election timeout, so the voter that waits for the second

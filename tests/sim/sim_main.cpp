@@ -64,6 +64,8 @@ constexpr Control kControls[] = {
     {"clock-rate", nullptr, &Plan::clocks_diverge, "stale read"},
     {"confirmed-echo", &VoterRules::confirms_echo, nullptr, "a read with MAXAGE lacks"},
     {"token-history", &VoterRules::checks_token_history, nullptr, "is satisfied by"},
+    {"primary-vote", &VoterRules::awaits_primary_vote, nullptr, "lacks a write"},
+    {"expired-handover", &VoterRules::expires_handover, nullptr, "deposed the primary"},
     {"modified-data", &VoterRules::reports_modified},
     {"yield", &VoterRules::yields, nullptr, "unavailable after"},
     {"dead-substitute", &VoterRules::skips_silent_voter, nullptr, "unavailable after"},

@@ -506,12 +506,8 @@ void SimServer::hand_over() {
 }
 
 void SimServer::tell_replicas(Bytes command) {
-    if (!is_stream_frozen()) append_record(command);
-}
-
-void SimServer::append_record(Bytes record) {
     hand_over();
-    node_->append(record);
+    node_->append(command);
     group_.note_state(number_);
 }
 

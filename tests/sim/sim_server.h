@@ -173,8 +173,6 @@ class SimServer final : public repl::Node::Host, private repl::Failover::Host, p
     bool begin_snapshot(const repl::SnapshotRequest& wish) override;
     void stop_snapshot() override { sending_ = false; }
     void tell_replicas(Bytes command) override;
-    void append_record(Bytes record) override;
-    [[nodiscard]] bool is_stream_frozen() const override { return node_ && node_->voters().transfer().has_begun; }
     void need_stream(bool needed) override;
     void on_became_primary() override;
     void on_new_id() override { is_history_due_ = true; }
