@@ -5,10 +5,9 @@ import hmac
 import os
 import pathlib
 import signal
-import subprocess
 
 from aof import again, persistence
-from keel import stopped, wait_for
+from keel import child_pids, stopped, wait_for
 
 A, B, C = "a1" * 32, "b2" * 32, "c3" * 32
 MAGIC = b"\x89KEELENC"
@@ -65,7 +64,7 @@ def kill(server):
     if not server.alive():
         return
     with stopped(server):
-        children = subprocess.run(["pgrep", "-P", str(server.pid)], capture_output=True, text=True).stdout.split()
+        children = child_pids(server)
         server.kill(signal.SIGKILL)
     server.wait_exit()
     wait_for(lambda: all(map(has_ended, children)), what="the end of the child")

@@ -23,6 +23,7 @@ import functools
 import glob
 import hashlib
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -440,6 +441,15 @@ class Server:
         if not self.expect_report and any(r in text for r in REPORTS):
             wrong += "the server left a report:\n" + text[-10000:]
         return wrong
+
+
+def child_pids(process):
+    children = []
+    for status in pathlib.Path("/proc").glob("[0-9]*/status"):
+        with contextlib.suppress(OSError):
+            if "\nPPid:\t%d\n" % process.pid in status.read_text(errors="replace"):
+                children.append(int(status.parent.name))
+    return children
 
 
 @contextlib.contextmanager

@@ -2,7 +2,6 @@
 """The files that a restore writes: it overwrites none, and leaves no decrypted one behind."""
 import contextlib
 import os
-import pathlib
 import signal
 import subprocess
 
@@ -38,15 +37,6 @@ def stalled_restore(archive, spool):
             os.killpg(process.pid, signal.SIGKILL)
 
 
-def children_of(process):
-    children = []
-    for status in pathlib.Path("/proc").glob("[0-9]*/status"):
-        with contextlib.suppress(OSError):
-            if "\nPPid:\t%d\n" % process.pid in status.read_text(errors="replace"):
-                children.append(int(status.parent.name))
-    return children
-
-
 def test_a_killed_restore_leaves_no_files(saved):
     spool = saved.new_path()
     spool.mkdir()
@@ -62,7 +52,7 @@ def test_the_next_command_removes_the_files_of_a_killed_container(saved, action)
     spool.mkdir()
     with stalled_restore(saved, spool) as process:
         process.send_signal(signal.SIGSTOP)
-        for child in children_of(process):
+        for child in keel.child_pids(process):
             os.kill(child, signal.SIGKILL)
     assert list(spool.rglob("*.base.rdb"))
     if action == "verify":

@@ -9,7 +9,7 @@ import time
 import pytest
 
 import data
-from keel import SNAPSHOT_METHOD, both_snapshot_methods, fork_only, keel_only, unencrypted_only, wait_for
+from keel import SNAPSHOT_METHOD, both_snapshot_methods, child_pids, fork_only, keel_only, unencrypted_only, wait_for
 from resp import Closed, Error, encode
 from surroundings import SmallDisk
 
@@ -128,17 +128,17 @@ def test_a_snapshot_and_a_rewrite_wait_for_each_other(start):
     with server.client() as c:
         c("DEBUG", "POPULATE", "2000")
         assert c("BGREWRITEAOF") == "Background append only file rewriting started"
-        rewriting = wait_for(lambda: children(server))[0]
+        rewriting = wait_for(lambda: child_pids(server))[0]
         assert c("BGSAVE").startswith("ERR Another child process is active (AOF?)")
         assert c("BGSAVE", "SCHEDULE") == "Background saving scheduled"
         assert c("BGSAVE", "CANCEL") == "Scheduled background saving cancelled"
         c("CONFIG", "SET", "rdb-key-save-delay", "0")
         assert c("SAVE") == "OK"  # needs no child
-        assert persistence(server)["aof_rewrite_in_progress"] == "1" and children(server) == [rewriting]
+        assert persistence(server)["aof_rewrite_in_progress"] == "1" and child_pids(server) == [rewriting]
         c("CONFIG", "SET", "rdb-key-save-delay", "10000")
         assert c("BGSAVE", "SCHEDULE") == "Background saving scheduled"
         os.kill(rewriting, signal.SIGKILL)  # as a machine without memory does
-        saving = wait_for(lambda: [child for child in children(server) if child != rewriting])[0]
+        saving = wait_for(lambda: [child for child in child_pids(server) if child != rewriting])[0]
         assert persistence(server)["aof_last_bgrewrite_status"] == "err" and persistence(server)["rdb_bgsave_in_progress"] == "1"
         assert c("BGREWRITEAOF") == "Background append only file rewriting scheduled"
         assert c("BGREWRITEAOF").startswith("Background append only file rewriting scheduled")
@@ -160,15 +160,11 @@ def test_a_connection_that_ends_while_a_child_saves_is_closed(start):
     with server.client() as c, server.client() as other:
         c("DEBUG", "POPULATE", "2000")
         c("BGSAVE")
-        wait_for(lambda: children(server))
+        wait_for(lambda: child_pids(server))
         time.sleep(0.2)
         assert c("CLIENT", "KILL", "ID", str(other("CLIENT", "ID"))) == 1
         assert other.is_closed_by_server()
         assert persistence(server)["rdb_bgsave_in_progress"] == "1"
-
-
-def children(server):
-    return [int(p) for p in os.popen("pgrep -P %d" % server.pid).read().split()]
 
 
 @fork_only
@@ -177,7 +173,7 @@ def test_a_killed_child_is_a_failed_save_and_writes_are_refused(start):
     with server.client() as c:
         c("DEBUG", "POPULATE", "2000")
         c("BGSAVE")
-        os.kill(wait_for(lambda: children(server))[0], signal.SIGKILL)
+        os.kill(wait_for(lambda: child_pids(server))[0], signal.SIGKILL)
         idle(server)
         assert persistence(server)["rdb_last_bgsave_status"] == "err"
         assert [n for n in os.listdir(server.dir) if n.startswith("temp-")] == []
@@ -317,7 +313,7 @@ def test_sigterm_ends_a_child_with_its_file(start):
     with server.client() as c:
         c("DEBUG", "POPULATE", "2000")
         c("BGSAVE")
-        child = wait_for(lambda: children(server))[0]
+        child = wait_for(lambda: child_pids(server))[0]
         wait_for(lambda: os.path.exists(server.file("temp-%d.rdb" % child)))
     server.kill()
     assert server.wait_exit() == 0

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from group import primary, replica_of, replication, together
-from keel import fork_only, keel_only, wait_for
+from keel import child_pids, fork_only, keel_only, wait_for
 from resp import Error
 
 pytestmark = [keel_only, fork_only]
@@ -24,13 +24,9 @@ def environment(tmp_path_factory):
     return {"LD_PRELOAD": str(library), "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
 
-def children(server):
-    return pathlib.Path("/proc/%d/task/%d/children" % (server.pid, server.pid)).read_text().split()
-
-
 def wait_for_stopped_child(server):
-    child = wait_for(lambda: children(server), 20, what="a child")[0]
-    wait_for(lambda: "T (stopped)" in pathlib.Path("/proc", child, "status").read_text(), what="a stopped child")
+    child = wait_for(lambda: child_pids(server), 20, what="a child")[0]
+    wait_for(lambda: "T (stopped)" in pathlib.Path("/proc", str(child), "status").read_text(), what="a stopped child")
 
 
 def test_a_promotion_while_the_snapshot_is_tried_keeps_the_old_data(start, environment):
@@ -58,7 +54,7 @@ def test_a_stopped_save_can_be_cancelled(start, environment, fork, cancel):
         wait_for_stopped_child(server)
         assert c("SET", "key", 1) == "OK"
         assert not isinstance(c(*cancel.split()), Error)
-        wait_for(lambda: not children(server), what="the end of the child")
+        wait_for(lambda: not child_pids(server), what="the end of the child")
         assert c("PING") == "PONG"
 
 
