@@ -327,7 +327,9 @@ void ThisNode::handle_gossip(Node& sender, const Message& message, std::int64_t 
         if (node->is_self || node->in_handshake) continue;
         detector_.handle_gossip(sender, *node, entry.flags, now);
         const bool is_failing = (entry.flags & (wire::kPfail | wire::kFail)) != 0;
-        const bool is_lost = !node->is_up() || node->has_no_address;
+        // A silent primary would otherwise take a replica that has moved for a dead one, and serve without its data.
+        const bool is_awaited = is_silent_ && node->primary == &nodes_.self() && node->data_received_us == 0;
+        const bool is_lost = !node->is_up() || node->has_no_address || is_awaited;
         const bool is_elsewhere = entry.ip != node->at.ip || entry.bus_port != node->at.bus_port;
         if (is_lost && is_elsewhere && !is_failing && (entry.flags & wire::kNoAddress) == 0 && !entry.ip.empty())
             reconnect_at(*node, endpoint(entry.ip, entry.port, entry.other_port, entry.bus_port));

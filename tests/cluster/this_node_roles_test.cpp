@@ -94,6 +94,18 @@ TEST_CASE("cluster node: a restarted primary that resumes without slots follows 
     CHECK(pair.host.followed == kThird);
 }
 
+TEST_CASE("cluster node: a primary that restarts empty looks for its replica where other nodes see it") {
+    Pair pair{kThird + " 10.0.0.3:1@2 slave " + std::string(kIdChars, 'a') + " 0 0 1 connected\n"};
+    REQUIRE(pair.node.is_silent());
+    const LinkId link = pair.other().link;
+    pair.node.on_connected(link, "10.0.0.1");
+    Message pong = pair.message(Kind::pong);
+    pong.gossip.push_back({.id = kThird, .ip = "10.0.0.9", .port = 1, .bus_port = 2, .flags = wire::kReplica});
+    REQUIRE(pair.hear(link, pong));
+    pair.pass(100);
+    CHECK(pair.host.opened[pair.node.nodes().find(kThird)->link] == "10.0.0.9");
+}
+
 TEST_CASE("cluster node: a drained primary does not resume because its former replica reports the old slots") {
     PairWithThird pair;
     const Node& self = pair.node.nodes().self();
