@@ -480,7 +480,7 @@ void Election::tick() {
         if (state_ == State::pre_vote) return begin_round();  // answers to a pre-vote are valid only briefly
         if (votes_.contains(owner_.own_id())) request_votes();
         if (now_us - warned_us_ >= kVoteWaitUs && now_us - voted_us_ >= kResendUs &&
-            (!has_quorum() || (yielded_us_ == 0 && vote_count() < voters_.all.size())))
+            (!has_quorum() || (yielded_us_ == 0 && vote_count() < voters_.all.size() && reason_ != Reason::handover)))
             warn_of_missing_votes();
     }
     evaluate();
