@@ -127,7 +127,7 @@ Status Replicator::begin() {
         parts.deps.append_log.note_new_history();
     }
     if (searches) {
-        parts.await_group();
+        parts.search_host.await_group();
     } else if (!leads) {
         follow(settings.primary_host, settings.primary_port);
         parts.node.link().note_data_from_primary();
@@ -449,20 +449,20 @@ void Replicator::Parts::switch_primary(const repl::Address& primary) {
     owner.follow(primary.host, primary.port);
 }
 
-void Replicator::Parts::await_group() {
-    Replication& settings = deps.config.edit(deps.settings.replication);
+void Replicator::Parts::SearchHost::await_group() {
+    Replication& settings = parts.deps.config.edit(parts.deps.settings.replication);
     settings.primary_host.clear();
     settings.primary_port = 0;
-    owner.follow({}, 0);
+    parts.owner.follow({}, 0);
 }
 
-void Replicator::Parts::set_own_entry(const repl::Address& entry) {
-    deps.config.edit(deps.settings.replication).own_peer = {entry.host, entry.port};
+void Replicator::Parts::SearchHost::set_own_entry(const repl::Address& entry) {
+    parts.deps.config.edit(parts.deps.settings.replication).own_peer = {entry.host, entry.port};
 }
 
-std::int32_t Replicator::Parts::listening_port() const {
-    return deps.settings.tls.replication && deps.settings.tls.port != 0 ? deps.settings.tls.port
-                                                                        : deps.settings.network.port;
+std::int32_t Replicator::Parts::SearchHost::listening_port() const {
+    const SettingsView& settings = parts.deps.settings;
+    return settings.tls.replication && settings.tls.port != 0 ? settings.tls.port : settings.network.port;
 }
 
 repl::Address Replicator::Parts::own_address() const {

@@ -41,7 +41,7 @@ namespace keel {
 // Valkey chooses the form of its snapshot by the version of the replica. keel reads that of 9.0, which has deadlines of fields.
 inline constexpr const char* kReadableVersion = "9.0.0";
 
-struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
+struct Replicator::Parts final : repl::Node::Host {
     Parts(Replicator& replicator, const ReplicationDependencies& the_deps)
         : owner(replicator),
           deps(the_deps),
@@ -55,7 +55,7 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
           client_writes(the_deps.clients, the_deps.stream),
           node(*this, applier, {.node = the_deps.run_id, .version = kReadableVersion}, the_deps.settings,
                the_deps.clock, the_deps.random),
-          search(*this, node, the_deps.settings, the_deps.clock, voter_rules()) {}
+          search(search_host, node, the_deps.settings, the_deps.clock, voter_rules()) {}
 
     // Updates Replicator::active().
     void check_activity();
@@ -148,18 +148,25 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
         return deps.append_log.has_all() && deps.append_log.figures().sync_pending;
     }
 
-    // ---- repl::GroupSearch::Host
+    // The adapter through which repl::GroupSearch calls the parts.
+    struct SearchHost final : repl::GroupSearch::Host {
+        explicit SearchHost(Parts& the_parts) : parts(the_parts) {}
 
-    void ask_peer(const repl::Address& peer, const std::string& question) override { voters.ask_peer(peer, question); }
-    void set_own_entry(const repl::Address& entry) override;
-    void join_primary(const repl::Address& address) override { switch_primary(address); }
-    void await_group() override;
-    void found_group() override { owner.lead(); }
-    [[nodiscard]] bool holds_data() const override { return has_user_data(); }
-    [[nodiscard]] std::int32_t listening_port() const override;
-    [[nodiscard]] std::vector<repl::Address> shard_replicas() const override {
-        return cluster ? cluster->shard_replicas() : std::vector<repl::Address>{};
-    }
+        void ask_peer(const repl::Address& peer, const std::string& question) override {
+            parts.voters.ask_peer(peer, question);
+        }
+        void set_own_entry(const repl::Address& entry) override;
+        void join_primary(const repl::Address& address) override { parts.switch_primary(address); }
+        void await_group() override;
+        void found_group() override { parts.owner.lead(); }
+        [[nodiscard]] bool holds_data() const override { return parts.has_user_data(); }
+        [[nodiscard]] std::int32_t listening_port() const override;
+        [[nodiscard]] std::vector<repl::Address> shard_replicas() const override {
+            return parts.cluster ? parts.cluster->shard_replicas() : std::vector<repl::Address>{};
+        }
+
+        Parts& parts;
+    };
 
     Replicator& owner;
     const ReplicationDependencies& deps;
@@ -182,6 +189,7 @@ struct Replicator::Parts final : repl::Node::Host, repl::GroupSearch::Host {
     bool has_begun = false;
     std::int64_t snapshot_retry_us = 0;  // after a snapshot for replicas failed to start
     repl::Node node;
+    SearchHost search_host{*this};
     repl::GroupSearch search;
 };
 
